@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use crate::command::{ChannelLease, Reply};
+use crate::command::{ChannelLease, MethodReply};
 use crate::consumer::Delivery;
 use crate::error::{ChannelError, ChannelId};
-use crate::method::{self, Incoming, MethodId};
+use crate::method::{self, MethodId, ServerMethod};
 use crate::request::Declaration;
 use crate::table::FieldTable;
 use crate::wire::TooLong;
@@ -215,7 +215,7 @@ impl Channel {
         let reply =
             self.call_method(method::QUEUE_DECLARE, &names, Some(flags), Some(arguments), expects).await?;
         match reply.method {
-            Incoming::QueueDeclareOk { queue, messages, consumers } => {
+            ServerMethod::QueueDeclareOk { queue, messages, consumers } => {
                 Ok(QueueStatus { name: queue, messages, consumers })
             }
             other => Err(unexpected_reply(&other)),
@@ -280,7 +280,7 @@ impl Channel {
         let expects = &[method::BASIC_GET_OK, method::BASIC_GET_EMPTY];
         let reply = self.call_method(method::BASIC_GET, &names, Some(&[MANUAL_ACK]), None, expects).await?;
         match (reply.method, reply.content) {
-            (Incoming::GetOk(origin), Some(content)) => {
+            (ServerMethod::GetOk(origin), Some(content)) => {
                 Ok(Some(Delivery::new(Arc::clone(&self.lease), origin, &content)))
             }
             _ => Ok(None),
@@ -295,21 +295,21 @@ impl Channel {
         flags: Option<&[bool]>,
         arguments: Option<&FieldTable>,
         expects: &'static [MethodId],
-    ) -> Result<Reply, ChannelError> {
+    ) -> Result<MethodReply, ChannelError> {
         let channel = self.lease.id.number;
         let frame = Declaration { channel, id, names, flags, arguments }.encode()?;
         self.lease.call(frame, expects, None).await
     }
 }
 
-fn message_count(reply: &Reply) -> Result<u32, ChannelError> {
+fn message_count(reply: &MethodReply) -> Result<u32, ChannelError> {
     match &reply.method {
-        Incoming::Counted { messages, .. } => Ok(*messages),
+        ServerMethod::Counted { messages, .. } => Ok(*messages),
         other => Err(unexpected_reply(other)),
     }
 }
 
 /// Indicates a bug in this crate: the session only accepts the reply methods that the caller listed.
-fn unexpected_reply(method: &Incoming) -> ChannelError {
+fn unexpected_reply(method: &ServerMethod) -> ChannelError {
     ChannelError::Closed { code: 0, text: format!("unexpected reply method {}", method.id()) }
 }

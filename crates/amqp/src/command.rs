@@ -1,9 +1,9 @@
 //! The commands that handles send to the connection's task.
 //!
 //! One task owns the socket and the protocol state, called the *session*. The *handles* are the public types, such
-//! as `Publisher` and `Consumer`. A handle encodes its frames, queues a [`Command`], and gets any answer through
-//! the `reply` sender in that command. The handles of one channel share a [`ChannelLease`], which has no time
-//! limit, unlike the leases of a relay.
+//! as `Publisher` and `Consumer`. A handle encodes its frames, queues a [`ConnectionCommand`], and gets any answer
+//! through the `reply` sender in that command. The handles of one channel share a [`ChannelLease`], which has no
+//! time limit, unlike the leases of a relay.
 
 use std::ops::RangeInclusive;
 use std::sync::{Arc, OnceLock};
@@ -13,18 +13,18 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use crate::error::{ChannelError, ChannelId, ConsumerEnd};
-use crate::method::{Content, Incoming, MethodId, Origin};
+use crate::method::{DeliveryArguments, MethodId, RawContent, ServerMethod};
 use crate::request::Frames;
 use crate::verdict::Verdict;
 
 /// A request to the connection's task. Commands are processed in the order sent.
 #[derive(Debug)]
-pub(crate) enum Command {
+pub(crate) enum ConnectionCommand {
     OpenChannel {
         reply: oneshot::Sender<Result<OpenedChannel, ChannelError>>,
     },
-    Call(Call),
-    Publish(Publish),
+    Call(MethodCall),
+    Publish(PublishRequest),
     /// An ack, which may be combined with others into one frame.
     Ack {
         key: ChannelKey,
@@ -60,18 +60,18 @@ pub(crate) struct ChannelKey {
     pub(crate) serial: u64,
 }
 
-/// The server's answer to a [`Call`]. Only `basic.get-ok` has content.
+/// The server's answer to a [`MethodCall`]. Only `basic.get-ok` has content.
 #[derive(Debug)]
-pub(crate) struct Reply {
-    pub(crate) method: Incoming,
-    pub(crate) content: Option<Content>,
+pub(crate) struct MethodReply {
+    pub(crate) method: ServerMethod,
+    pub(crate) content: Option<RawContent>,
 }
 
-pub(crate) type ReplySender = oneshot::Sender<Result<Reply, ChannelError>>;
+pub(crate) type ReplySender = oneshot::Sender<Result<MethodReply, ChannelError>>;
 
 /// A synchronous method: its encoded frame, the methods that may answer it, and where to send the answer.
 #[derive(Debug)]
-pub(crate) struct Call {
+pub(crate) struct MethodCall {
     pub(crate) key: ChannelKey,
     pub(crate) frame: Bytes,
     pub(crate) expects: &'static [MethodId],
@@ -81,7 +81,7 @@ pub(crate) struct Call {
 }
 
 #[derive(Debug)]
-pub(crate) struct Publish {
+pub(crate) struct PublishRequest {
     pub(crate) key: ChannelKey,
     pub(crate) frames: Frames,
     pub(crate) message_id: String,
@@ -93,7 +93,7 @@ pub(crate) struct Publish {
 #[derive(Debug)]
 pub(crate) struct Sink {
     /// The channel is unbounded, but the session admits at most `prefetch` unsettled deliveries.
-    pub(crate) deliveries: mpsc::UnboundedSender<(Origin, Content)>,
+    pub(crate) deliveries: mpsc::UnboundedSender<(DeliveryArguments, RawContent)>,
     pub(crate) prefetch: u16,
     /// Reading pauses while this many body bytes are unsettled.
     pub(crate) bytes_max: usize,
@@ -105,7 +105,7 @@ pub(crate) struct Sink {
 #[derive(Debug)]
 pub(crate) struct OpenedChannel {
     pub(crate) lease: ChannelLease,
-    pub(crate) opened: oneshot::Receiver<Result<Reply, ChannelError>>,
+    pub(crate) opened: oneshot::Receiver<Result<MethodReply, ChannelError>>,
 }
 
 /// Ownership of a channel. Dropping the lease closes the channel.
@@ -114,7 +114,7 @@ pub(crate) struct ChannelLease {
     pub(crate) id: ChannelId,
     pub(crate) key: ChannelKey,
     pub(crate) frame_max: usize,
-    pub(crate) commands: mpsc::UnboundedSender<Command>,
+    pub(crate) commands: mpsc::UnboundedSender<ConnectionCommand>,
     /// Set once, when the channel ends.
     pub(crate) end: watch::Receiver<Option<ChannelError>>,
 }
@@ -142,7 +142,7 @@ impl ChannelLease {
         frame: Bytes,
         expects: &'static [MethodId],
         sink: Option<Sink>,
-    ) -> Result<Reply, ChannelError> {
+    ) -> Result<MethodReply, ChannelError> {
         if frame.len() > self.frame_max {
             let text = format!(
                 "the request needs {} bytes, but the connection's frame limit is {}",
@@ -155,8 +155,8 @@ impl ChannelLease {
             return Err(reason);
         }
         let (reply, answer) = oneshot::channel();
-        let call = Call { key: self.key, frame, expects, sink, reply };
-        if self.commands.send(Command::Call(call)).is_err() {
+        let call = MethodCall { key: self.key, frame, expects, sink, reply };
+        if self.commands.send(ConnectionCommand::Call(call)).is_err() {
             return Err(self.lost());
         }
         answer.await.unwrap_or_else(|_| Err(self.lost()))
@@ -166,6 +166,6 @@ impl ChannelLease {
 impl Drop for ChannelLease {
     fn drop(&mut self) {
         // Sending fails only if the task has stopped, in which case the channel is already closed.
-        drop(self.commands.send(Command::CloseChannel { key: self.key }));
+        drop(self.commands.send(ConnectionCommand::CloseChannel { key: self.key }));
     }
 }

@@ -27,7 +27,7 @@ pub(crate) enum Violation {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Settled {
+pub(crate) enum ConfirmResult {
     Acked { tag: NonZeroU64 },
     Returned { code: u16, text: String },
     Nacked,
@@ -88,7 +88,7 @@ impl<W> Confirms<W> {
         &mut self,
         tag: u64,
         multiple: bool,
-        settle: impl FnMut(W, Settled),
+        settle: impl FnMut(W, ConfirmResult),
     ) -> Result<(), Violation> {
         self.confirm(tag, multiple, true, settle)
     }
@@ -97,7 +97,7 @@ impl<W> Confirms<W> {
         &mut self,
         tag: u64,
         multiple: bool,
-        settle: impl FnMut(W, Settled),
+        settle: impl FnMut(W, ConfirmResult),
     ) -> Result<(), Violation> {
         self.confirm(tag, multiple, false, settle)
     }
@@ -109,7 +109,7 @@ impl<W> Confirms<W> {
         tag: u64,
         multiple: bool,
         is_ack: bool,
-        mut settle: impl FnMut(W, Settled),
+        mut settle: impl FnMut(W, ConfirmResult),
     ) -> Result<(), Violation> {
         // Tag 0 means all outstanding publishes, and is valid only with `multiple`.
         let last = if tag == 0 && multiple { self.last_tag } else { tag };
@@ -137,16 +137,16 @@ impl<W> Confirms<W> {
         tag: u64,
         outstanding: Outstanding<W>,
         is_ack: bool,
-        settle: &mut impl FnMut(W, Settled),
+        settle: &mut impl FnMut(W, ConfirmResult),
     ) {
         let Some(waiter) = outstanding.waiter else {
             self.tombstones -= 1;
             return;
         };
         let settled = match (is_ack, outstanding.returned, NonZeroU64::new(tag)) {
-            (true, None, Some(tag)) => Settled::Acked { tag },
-            (true, Some((code, text)), _) => Settled::Returned { code, text },
-            (false, _, _) | (true, None, None) => Settled::Nacked,
+            (true, None, Some(tag)) => ConfirmResult::Acked { tag },
+            (true, Some((code, text)), _) => ConfirmResult::Returned { code, text },
+            (false, _, _) | (true, None, None) => ConfirmResult::Nacked,
         };
         settle(waiter, settled);
     }

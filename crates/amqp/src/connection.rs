@@ -16,20 +16,20 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 
 use crate::channel::Channel;
-use crate::command::{ChannelLease, Command};
+use crate::command::{ChannelLease, ConnectionCommand};
 use crate::consumer::{ConsumeOptions, Consumer};
 use crate::error::{ChannelError, CloseReason, ClosedBy, ConnectError};
 use crate::method;
 use crate::options::ConnectOptions;
 use crate::publisher::Publisher;
 use crate::request::fixed_method;
-use crate::session::{Session, Settings};
+use crate::session::{AmqpSession, SessionSettings};
 
 mod driver;
 mod handshake;
 mod transport;
 
-use driver::Driver;
+use driver::SocketDriver;
 
 /// The incarnation number of the next connection whose options do not set one.
 static NEXT_INCARNATION: AtomicU64 = AtomicU64::new(1);
@@ -50,12 +50,12 @@ pub struct ServerInfo {
 /// An AMQP connection, shared by its clones. It closes when the last clone and channel are dropped.
 #[derive(Clone, Debug)]
 pub struct Connection {
-    commands: mpsc::UnboundedSender<Command>,
-    shared: Arc<Shared>,
+    commands: mpsc::UnboundedSender<ConnectionCommand>,
+    shared: Arc<SharedConnection>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct SharedConnection {
     incarnation: u64,
     server: ServerInfo,
     blocked: watch::Receiver<Option<String>>,
@@ -111,7 +111,7 @@ impl Connection {
         let agreed = with_deadline(deadline, within, "the amqp handshake", negotiation).await?;
         let incarnation =
             options.incarnation.unwrap_or_else(|| NEXT_INCARNATION.fetch_add(1, Ordering::Relaxed));
-        let settings = Settings {
+        let settings = SessionSettings {
             incarnation,
             frame_max: agreed.frame_max,
             channel_max: agreed.channel_max,
@@ -120,9 +120,9 @@ impl Connection {
         let (commands, requests) = mpsc::unbounded_channel();
         let (block, blocked) = watch::channel(None);
         let (close, closed) = watch::channel(None);
-        let session = Session::new(settings, commands.downgrade(), block, close, Instant::now());
-        tokio::spawn(Driver::new(stream, session, requests, agreed.unread).run());
-        let shared = Shared { incarnation, server: agreed.server, blocked, closed };
+        let session = AmqpSession::new(settings, commands.downgrade(), block, close, Instant::now());
+        tokio::spawn(SocketDriver::new(stream, session, requests, agreed.unread).run());
+        let shared = SharedConnection { incarnation, server: agreed.server, blocked, closed };
         Ok(Self { commands, shared: Arc::new(shared) })
     }
 
@@ -157,7 +157,7 @@ impl Connection {
     /// [`NotSent`](crate::NotSent). Confirms that arrive before the server's reply still count.
     pub async fn close(&self, within: Duration) -> CloseReason {
         // If the task has already stopped, `closed` returns its reason.
-        drop(self.commands.send(Command::Close { deadline: Instant::now() + within }));
+        drop(self.commands.send(ConnectionCommand::Close { deadline: Instant::now() + within }));
         self.closed().await
     }
 
@@ -188,7 +188,7 @@ impl Connection {
     /// Gets a channel number from the connection's task, and waits until the server has opened that channel.
     async fn lease_channel(&self) -> Result<ChannelLease, ChannelError> {
         let (reply, leased) = oneshot::channel();
-        if self.commands.send(Command::OpenChannel { reply }).is_err() {
+        if self.commands.send(ConnectionCommand::OpenChannel { reply }).is_err() {
             return Err(self.lost());
         }
         let channel = leased.await.unwrap_or_else(|_| Err(self.lost()))?;

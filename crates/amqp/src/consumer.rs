@@ -11,9 +11,9 @@ use std::sync::{Arc, OnceLock};
 use bytes::{BufMut, Bytes};
 use tokio::sync::mpsc;
 
-use crate::command::{ChannelKey, ChannelLease, Command, Sink};
+use crate::command::{ChannelKey, ChannelLease, ConnectionCommand, Sink};
 use crate::error::{ChannelError, ChannelId, ConsumerEnd};
-use crate::method::{self, Content, Incoming, Origin};
+use crate::method::{self, DeliveryArguments, RawContent, ServerMethod};
 use crate::properties::{Properties, UndecodableProperties};
 use crate::request::{Declaration, cancel, fixed_method, give_back};
 use crate::table::FieldTable;
@@ -52,7 +52,7 @@ impl ConsumeOptions {
 pub struct Consumer {
     lease: Arc<ChannelLease>,
     tag: String,
-    deliveries: mpsc::UnboundedReceiver<(Origin, Content)>,
+    deliveries: mpsc::UnboundedReceiver<(DeliveryArguments, RawContent)>,
     end: Arc<OnceLock<ConsumerEnd>>,
 }
 
@@ -91,7 +91,7 @@ impl Consumer {
 
         let reply = lease.call(consume.encode()?, &[method::BASIC_CONSUME_OK], Some(sink)).await?;
         let tag = match reply.method {
-            Incoming::ConsumeOk { consumer_tag } => consumer_tag,
+            ServerMethod::ConsumeOk { consumer_tag } => consumer_tag,
             _ => options.consumer_tag.clone(),
         };
         Ok(Self { lease: Arc::new(lease), tag, deliveries, end })
@@ -154,7 +154,7 @@ impl Consumer {
     /// A single nack is needed because a quorum queue accepts only a few dozen settlements at a time from one
     /// channel. The broker buffers the rest and discards them when the channel closes.
     pub fn give_back(self) {
-        drop(self.lease.commands.send(Command::RequeueAll { key: self.lease.key }));
+        drop(self.lease.commands.send(ConnectionCommand::RequeueAll { key: self.lease.key }));
     }
 }
 
@@ -165,7 +165,7 @@ impl Drop for Consumer {
             && self.end.get().is_none()
             && let Ok(frame) = cancel(self.lease.id.number, &self.tag, true)
         {
-            drop(self.lease.commands.send(Command::Send { key: self.lease.key, frame }));
+            drop(self.lease.commands.send(ConnectionCommand::Send { key: self.lease.key, frame }));
         }
     }
 }
@@ -189,8 +189,8 @@ pub struct Delivery {
 }
 
 impl Delivery {
-    pub(crate) fn new(lease: Arc<ChannelLease>, origin: Origin, content: &Content) -> Self {
-        let Origin { consumer_tag, tag, redelivered, exchange, routing_key } = origin;
+    pub(crate) fn new(lease: Arc<ChannelLease>, origin: DeliveryArguments, content: &RawContent) -> Self {
+        let DeliveryArguments { consumer_tag, tag, redelivered, exchange, routing_key } = origin;
         Self {
             handle: DeliveryHandle { lease, tag },
             exchange,
@@ -253,7 +253,7 @@ impl DeliveryHandle {
     /// Acks that are queued at the same time share a frame if all earlier deliveries are settled. An ack is
     /// never delayed to wait for others.
     pub fn ack(self) -> Result<(), HandleLost> {
-        self.settle(|key, tag| Command::Ack { key, tag })
+        self.settle(|key, tag| ConnectionCommand::Ack { key, tag })
     }
 
     /// Rejects the message with `basic.nack`. Without `requeue`, the broker dead-letters or drops it.
@@ -268,10 +268,10 @@ impl DeliveryHandle {
 
     fn give_back(self, id: method::MethodId, requeue: bool) -> Result<(), HandleLost> {
         let frame = give_back(self.lease.id.number, id, self.tag.get(), requeue);
-        self.settle(|key, tag| Command::Nack { key, tags: tag..=tag, frame })
+        self.settle(|key, tag| ConnectionCommand::Nack { key, tags: tag..=tag, frame })
     }
 
-    fn settle(self, command: impl FnOnce(ChannelKey, u64) -> Command) -> Result<(), HandleLost> {
+    fn settle(self, command: impl FnOnce(ChannelKey, u64) -> ConnectionCommand) -> Result<(), HandleLost> {
         if let Some(reason) = self.lease.ended() {
             return Err(HandleLost { id: self.id(), reason });
         }

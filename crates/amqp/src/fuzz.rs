@@ -5,13 +5,13 @@ use std::num::NonZeroU64;
 use bytes::{BufMut, Bytes, BytesMut};
 use seeded_fuzz::{Source, run};
 
-use crate::confirms::{Confirms, Settled};
+use crate::confirms::{ConfirmResult, Confirms};
 use crate::frame::{self, Frame};
-use crate::method::Incoming;
+use crate::method::ServerMethod;
 use crate::options::ConnectOptions;
 use crate::properties::Properties;
 use crate::table::{FieldTable, FieldValue};
-use crate::wire::{Reader, put_table};
+use crate::wire::{WireReader, put_table};
 
 const FRAME_MAX: usize = 4096;
 
@@ -88,7 +88,7 @@ fn method_decoding() {
         let mut payload = [class.to_be_bytes(), method.to_be_bytes()].concat();
         payload.extend(source.bytes(80));
         let payload = source.mutated(&payload);
-        if let Ok(method) = Incoming::decode(&payload) {
+        if let Ok(method) = ServerMethod::decode(&payload) {
             // The decoded size is bounded by the input size.
             assert!(format!("{method:?}").len() <= 2000 + 60 * payload.len());
         }
@@ -131,7 +131,7 @@ fn header_tables() {
         let mut wire = BytesMut::new();
         put_table(&mut wire, &written).expect("short keys fit");
 
-        let mut reader = Reader::new(&wire);
+        let mut reader = WireReader::new(&wire);
         let read = reader.table().expect("what was written can be read");
 
         assert!(reader.is_empty());
@@ -220,7 +220,7 @@ fn confirms_and_returns() {
                     let multiple = source.one_in(2);
                     let positive = source.one_in(2);
                     let mut settled = Vec::new();
-                    let settle = |waiter: usize, verdict: Settled| settled.push((waiter, verdict));
+                    let settle = |waiter: usize, verdict: ConfirmResult| settled.push((waiter, verdict));
                     let result = if positive {
                         confirms.on_ack(tag, multiple, settle)
                     } else {
@@ -249,9 +249,9 @@ fn confirms_and_returns() {
                     let got: Vec<_> = settled
                         .iter()
                         .map(|(at, verdict)| match verdict {
-                            Settled::Acked { .. } => (*at, true, false),
-                            Settled::Returned { .. } => (*at, true, true),
-                            Settled::Nacked => (*at, false, false),
+                            ConfirmResult::Acked { .. } => (*at, true, false),
+                            ConfirmResult::Returned { .. } => (*at, true, true),
+                            ConfirmResult::Nacked => (*at, false, false),
                         })
                         .collect();
                     let wanted: Vec<_> = wanted

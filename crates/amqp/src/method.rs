@@ -10,7 +10,7 @@ use std::num::NonZeroU64;
 use bytes::Bytes;
 
 use crate::table::FieldTable;
-use crate::wire::{Reader, WireError};
+use crate::wire::{WireError, WireReader};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MethodId {
@@ -86,7 +86,7 @@ method_ids! {
 
 /// The arguments of `basic.deliver` or `basic.get-ok`, which identify a delivery and say how it was routed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Origin {
+pub(crate) struct DeliveryArguments {
     pub(crate) consumer_tag: String,
     pub(crate) tag: NonZeroU64,
     pub(crate) redelivered: bool,
@@ -96,7 +96,7 @@ pub(crate) struct Origin {
 
 /// A method from the server, with the arguments that the client needs.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Incoming {
+pub(crate) enum ServerMethod {
     Start {
         server: FieldTable,
         mechanisms: String,
@@ -144,8 +144,8 @@ pub(crate) enum Incoming {
         code: u16,
         text: String,
     },
-    Deliver(Origin),
-    GetOk(Origin),
+    Deliver(DeliveryArguments),
+    GetOk(DeliveryArguments),
     Ack {
         tag: u64,
         multiple: bool,
@@ -158,9 +158,9 @@ pub(crate) enum Incoming {
     Done(MethodId),
 }
 
-impl Incoming {
+impl ServerMethod {
     pub(crate) fn decode(payload: &[u8]) -> Result<Self, WireError> {
-        let mut reader = Reader::new(payload);
+        let mut reader = WireReader::new(payload);
         let id = MethodId { class: reader.u16()?, method: reader.u16()? };
         let reader = &mut reader;
         // A method's class is the first number in `method_ids!`.
@@ -184,7 +184,7 @@ impl Incoming {
         }
     }
 
-    fn decode_connection(id: MethodId, reader: &mut Reader<'_>) -> Result<Self, WireError> {
+    fn decode_connection(id: MethodId, reader: &mut WireReader<'_>) -> Result<Self, WireError> {
         Ok(match id {
             CONNECTION_START => {
                 reader.take(2, "the protocol version")?;
@@ -204,7 +204,7 @@ impl Incoming {
         })
     }
 
-    fn decode_channel(id: MethodId, reader: &mut Reader<'_>) -> Result<Self, WireError> {
+    fn decode_channel(id: MethodId, reader: &mut WireReader<'_>) -> Result<Self, WireError> {
         Ok(match id {
             CHANNEL_FLOW => Self::Flow { active: reader.u8()? & 1 != 0 },
             CHANNEL_CLOSE => Self::ChannelClose { code: reader.u16()?, text: reader.short_lossy()? },
@@ -214,7 +214,7 @@ impl Incoming {
         })
     }
 
-    fn decode_queue(id: MethodId, reader: &mut Reader<'_>) -> Result<Self, WireError> {
+    fn decode_queue(id: MethodId, reader: &mut WireReader<'_>) -> Result<Self, WireError> {
         Ok(match id {
             QUEUE_DECLARE_OK => Self::QueueDeclareOk {
                 queue: reader.short_lossy()?,
@@ -227,7 +227,7 @@ impl Incoming {
         })
     }
 
-    fn decode_basic(id: MethodId, reader: &mut Reader<'_>) -> Result<Self, WireError> {
+    fn decode_basic(id: MethodId, reader: &mut WireReader<'_>) -> Result<Self, WireError> {
         Ok(match id {
             BASIC_ACK => Self::Ack { tag: reader.u64()?, multiple: reader.u8()? & 1 != 0 },
             BASIC_NACK => Self::Nack { tag: reader.u64()?, multiple: reader.u8()? & 1 != 0 },
@@ -270,8 +270,8 @@ impl Incoming {
     }
 }
 
-fn decode_origin(consumer_tag: String, reader: &mut Reader<'_>) -> Result<Origin, WireError> {
-    Ok(Origin {
+fn decode_origin(consumer_tag: String, reader: &mut WireReader<'_>) -> Result<DeliveryArguments, WireError> {
+    Ok(DeliveryArguments {
         consumer_tag,
         tag: NonZeroU64::new(reader.u64()?).ok_or(WireError::Other("a delivery tag is zero"))?,
         redelivered: reader.u8()? & 1 != 0,
@@ -282,7 +282,7 @@ fn decode_origin(consumer_tag: String, reader: &mut Reader<'_>) -> Result<Origin
 
 /// The raw properties (including their flags) and the body of a received message.
 #[derive(Clone, Debug)]
-pub(crate) struct Content {
+pub(crate) struct RawContent {
     pub(crate) properties: Bytes,
     pub(crate) body: Bytes,
 }

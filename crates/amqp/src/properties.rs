@@ -6,7 +6,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::table::FieldTable;
-use crate::wire::{Reader, TooLong, WireError, put_short, put_table};
+use crate::wire::{TooLong, WireError, WireReader, put_short, put_table};
 
 const CONTENT_TYPE: u16 = 1 << 15;
 const CONTENT_ENCODING: u16 = 1 << 14;
@@ -117,10 +117,10 @@ impl Properties {
     }
 
     fn parse(raw: &[u8]) -> Result<Self, WireError> {
-        let mut reader = Reader::new(raw);
+        let mut reader = WireReader::new(raw);
         let flags = read_flags(&mut reader)?;
         let has = |flag: u16| flags & flag != 0;
-        let text = |reader: &mut Reader<'_>, flag| has(flag).then(|| reader.short()).transpose();
+        let text = |reader: &mut WireReader<'_>, flag| has(flag).then(|| reader.short()).transpose();
 
         let mut properties = Self {
             content_type: text(&mut reader, CONTENT_TYPE)?,
@@ -152,7 +152,7 @@ impl Properties {
     /// Extracts the message id without decoding the headers, so that a return can be matched even if its
     /// headers contain an unknown field type.
     pub(crate) fn message_id_of(raw: &[u8]) -> Result<Option<String>, WireError> {
-        let mut reader = Reader::new(raw);
+        let mut reader = WireReader::new(raw);
         let flags = read_flags(&mut reader)?;
         for flag in [CONTENT_TYPE, CONTENT_ENCODING, HEADERS, DELIVERY_MODE, PRIORITY] {
             if flags & flag != 0 {
@@ -176,7 +176,7 @@ impl Properties {
 }
 
 /// Reads the property flags. AMQP allows continuation words, but the basic class defines none.
-fn read_flags(reader: &mut Reader<'_>) -> Result<u16, WireError> {
+fn read_flags(reader: &mut WireReader<'_>) -> Result<u16, WireError> {
     let flags = reader.u16()?;
     if flags & 0b11 != 0 {
         return Err(WireError::Other("a property flag is unknown"));

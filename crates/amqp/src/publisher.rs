@@ -10,7 +10,7 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::command::{ChannelLease, Command, Publish};
+use crate::command::{ChannelLease, ConnectionCommand, PublishRequest};
 use crate::error::{ChannelError, ChannelId};
 use crate::properties::Properties;
 use crate::request;
@@ -104,8 +104,8 @@ impl Publisher {
         }
         let (reply, verdict) = oneshot::channel();
         let message_id = properties.message_id.take().unwrap_or_default();
-        let publish = Publish { key: self.lease.key, frames, message_id, deadline, reply };
-        match self.lease.commands.send(Command::Publish(publish)) {
+        let publish = PublishRequest { key: self.lease.key, frames, message_id, deadline, reply };
+        match self.lease.commands.send(ConnectionCommand::Publish(publish)) {
             Ok(()) => Ok(verdict),
             Err(_) => Err(NotSent::Unavailable(self.lease.lost().to_string())),
         }

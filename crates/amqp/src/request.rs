@@ -23,13 +23,13 @@ pub(crate) const HEARTBEAT: &[u8] = &[FRAME_HEARTBEAT, 0, 0, 0, 0, 0, 0, FRAME_E
 /// Bodies up to this size are copied behind their header; larger ones are chained without a copy.
 const COPY_LIMIT: usize = 16 * 1024;
 
-type Written = Result<(), TooLong>;
+type EncodeResult = Result<(), TooLong>;
 
 /// Encodes a method whose arguments `write` appends.
 pub(crate) fn method_frame(
     channel: u16,
     id: MethodId,
-    write: impl FnOnce(&mut BytesMut) -> Written,
+    write: impl FnOnce(&mut BytesMut) -> EncodeResult,
 ) -> Result<Bytes, TooLong> {
     let mut buffer = BytesMut::with_capacity(64);
     put_frame(&mut buffer, FRAME_METHOD, channel, |buffer| {
@@ -59,8 +59,8 @@ fn put_frame(
     buffer: &mut BytesMut,
     kind: u8,
     channel: u16,
-    write: impl FnOnce(&mut BytesMut) -> Written,
-) -> Written {
+    write: impl FnOnce(&mut BytesMut) -> EncodeResult,
+) -> EncodeResult {
     buffer.put_u8(kind);
     buffer.put_u16(channel);
     let length_at = buffer.len();

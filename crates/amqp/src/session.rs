@@ -5,8 +5,8 @@
 //! sent". Once writing starts, its channel tracks it until the broker confirms it. Its deadline or the end of
 //! the channel resolves it in either state. In each case the caller gets one [`Verdict`].
 //!
-//! The connection's [`Phase`] goes from `Open` through `Closing` to `Ended` if the client closes it. A close by the
-//! server, a lost socket, missed heartbeats or a protocol violation leads directly to `Ended`.
+//! The connection's [`SessionPhase`] goes from `Open` through `Closing` to `Ended` if the client closes it. A close
+//! by the server, a lost socket, missed heartbeats or a protocol violation leads directly to `Ended`.
 //!
 //! This file handles the timers and the commands of the client's handles. `incoming` handles the server's frames.
 
@@ -17,10 +17,10 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use crate::command::{ChannelKey, ChannelLease, Command, OpenedChannel, Publish};
+use crate::command::{ChannelKey, ChannelLease, ConnectionCommand, OpenedChannel, PublishRequest};
 use crate::error::{ChannelError, ChannelId, CloseReason, ClosedBy};
 use crate::frame::{Fatal, Frame, FrameKind};
-use crate::method::{self, Incoming};
+use crate::method::{self, ServerMethod};
 use crate::request::{self, HEARTBEAT};
 use crate::verdict::Verdict;
 
@@ -33,13 +33,13 @@ pub(crate) mod unsettled;
 
 use channel::{ChannelState, Waiter};
 use deadlines::Deadlines;
-use output::{Output, Queued};
+use output::{Output, UnwrittenPublish};
 
 /// Timeout for writing the last frames of a connection that has ended.
 const FINAL_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Settings {
+pub(crate) struct SessionSettings {
     /// Distinguishes this connection from others in a [`ChannelId`].
     pub(crate) incarnation: u64,
     /// Largest frame either side may send, in bytes.
@@ -50,7 +50,7 @@ pub(crate) struct Settings {
 }
 
 #[derive(Debug)]
-enum Phase {
+enum SessionPhase {
     Open,
     /// The client sent `connection.close` and waits for the reply until this deadline.
     Closing(Instant),
@@ -65,11 +65,11 @@ const UNEXPECTED_FRAME: u16 = 505;
 const CONGESTED: &str = "an earlier message could not be written before its deadline";
 
 #[derive(Debug)]
-pub(crate) struct Session {
-    settings: Settings,
+pub(crate) struct AmqpSession {
+    settings: SessionSettings,
     /// The sender for new channel leases. It is weak so that the session does not keep itself alive.
-    handles: mpsc::WeakUnboundedSender<Command>,
-    phase: Phase,
+    handles: mpsc::WeakUnboundedSender<ConnectionCommand>,
+    phase: SessionPhase,
     channels: BTreeMap<u16, ChannelState>,
     /// The channel number that was assigned last.
     last_number: u16,
@@ -89,13 +89,13 @@ pub(crate) struct Session {
     last_read: Instant,
     last_write: Instant,
     /// A reusable buffer for [`Self::on_written`].
-    started: Vec<Queued>,
+    started: Vec<UnwrittenPublish>,
 }
 
-impl Session {
+impl AmqpSession {
     pub(crate) fn new(
-        settings: Settings,
-        handles: mpsc::WeakUnboundedSender<Command>,
+        settings: SessionSettings,
+        handles: mpsc::WeakUnboundedSender<ConnectionCommand>,
         blocked: watch::Sender<Option<String>>,
         closed: watch::Sender<Option<CloseReason>>,
         now: Instant,
@@ -103,7 +103,7 @@ impl Session {
         Self {
             settings,
             handles,
-            phase: Phase::Open,
+            phase: SessionPhase::Open,
             channels: BTreeMap::new(),
             last_number: 0,
             last_serial: 0,
@@ -128,26 +128,26 @@ impl Session {
     }
 
     pub(crate) fn is_reading(&self) -> bool {
-        !matches!(self.phase, Phase::Ended(_))
+        !matches!(self.phase, SessionPhase::Ended(_))
     }
 
     /// Returns whether reading should pause: a consumer has reached its byte limit and no reply is awaited.
     pub(crate) fn is_full(&self) -> bool {
-        matches!(self.phase, Phase::Open)
+        matches!(self.phase, SessionPhase::Open)
             && self.channels.values().any(ChannelState::is_full)
             && !self.channels.values().any(ChannelState::is_waiting)
     }
 
     /// Returns whether the connection has ended and its output is written or has timed out.
     pub(crate) fn is_over(&self, now: Instant) -> bool {
-        matches!(self.phase, Phase::Ended(deadline) if self.output.is_empty() || deadline <= now)
+        matches!(self.phase, SessionPhase::Ended(deadline) if self.output.is_empty() || deadline <= now)
     }
 
     /// Returns the time at which [`on_time`](Self::on_time) must be called next.
     pub(crate) fn next_wake(&self) -> Option<Instant> {
         let phase = match self.phase {
-            Phase::Open => None,
-            Phase::Closing(deadline) | Phase::Ended(deadline) => Some(deadline),
+            SessionPhase::Open => None,
+            SessionPhase::Closing(deadline) | SessionPhase::Ended(deadline) => Some(deadline),
         };
         let heartbeat = self.settings.heartbeat;
         let uses_heartbeats = !heartbeat.is_zero() && self.is_reading();
@@ -162,7 +162,7 @@ impl Session {
     pub(crate) fn on_time(&mut self, now: Instant) {
         self.expire_publishes(now);
         match self.phase {
-            Phase::Closing(deadline) if deadline <= now => {
+            SessionPhase::Closing(deadline) if deadline <= now => {
                 self.finish(requested_close("the server did not answer the close in time"), now);
             }
             _ => {}
@@ -227,7 +227,7 @@ impl Session {
         self.is_congested = false;
         let mut started = std::mem::take(&mut self.started);
         self.output.advance(written, &mut started);
-        for Queued { key, message_id, due, reply } in started.drain(..) {
+        for UnwrittenPublish { key, message_id, due, reply } in started.drain(..) {
             // If the channel has closed, its unwritten publishes were already cancelled.
             let channel = self.channels.get_mut(&key.number).filter(|channel| channel.key == key);
             if let Some(confirms) = channel.and_then(|channel| channel.confirms.as_mut()) {
@@ -245,33 +245,35 @@ impl Session {
     /// Handles the loss of the socket.
     pub(crate) fn on_lost(&mut self, text: String, now: Instant) {
         match self.phase {
-            Phase::Open => self.finish(CloseReason { code: 0, text, by: ClosedBy::Network }, now),
-            Phase::Closing(_) => self.finish(requested_close("closed without a reply from the server"), now),
-            Phase::Ended(_) => {}
+            SessionPhase::Open => self.finish(CloseReason { code: 0, text, by: ClosedBy::Network }, now),
+            SessionPhase::Closing(_) => {
+                self.finish(requested_close("closed without a reply from the server"), now)
+            }
+            SessionPhase::Ended(_) => {}
         }
         self.output.clear_all();
     }
 
     /// Starts a graceful close, on request or because all handles were dropped.
     pub(crate) fn start_close(&mut self, deadline: Instant) {
-        if matches!(self.phase, Phase::Open) {
+        if matches!(self.phase, SessionPhase::Open) {
             self.refuse_queued("the connection is being closed", |_| true);
             self.flush_acks();
             self.output.push(request::close(0, method::CONNECTION_CLOSE, REPLY_SUCCESS, "bye"));
-            self.phase = Phase::Closing(deadline);
+            self.phase = SessionPhase::Closing(deadline);
         }
     }
 
-    pub(crate) fn on_command(&mut self, command: Command, now: Instant) {
-        if !matches!(self.phase, Phase::Open) {
+    pub(crate) fn on_command(&mut self, command: ConnectionCommand, now: Instant) {
+        if !matches!(self.phase, SessionPhase::Open) {
             // The connection is closing, so the server would not process further commands.
             self.refuse_command(command);
             return;
         }
 
         match command {
-            Command::OpenChannel { reply } => self.open_channel(reply),
-            Command::Call(call) => {
+            ConnectionCommand::OpenChannel { reply } => self.open_channel(reply),
+            ConnectionCommand::Call(call) => {
                 // If the channel is closed, drop the call. The caller gets the reason from its lease.
                 let number = call.key.number;
                 if let Some(frame) =
@@ -280,54 +282,56 @@ impl Session {
                     self.send(number, frame);
                 }
             }
-            Command::Publish(publish) => self.publish(publish, now),
-            Command::Ack { key, tag } => {
+            ConnectionCommand::Publish(publish) => self.publish(publish, now),
+            ConnectionCommand::Ack { key, tag } => {
                 if self.live_channel_mut(key).is_some_and(|channel| channel.unsettled.ack(tag)) {
                     self.acking.insert(key.number);
                 }
             }
-            Command::Nack { key, tags, frame } => {
+            ConnectionCommand::Nack { key, tags, frame } => {
                 if let Some(frames) =
                     self.live_channel_mut(key).map(|channel| channel.give_back(tags, &frame))
                 {
                     self.output.push(frames);
                 }
             }
-            Command::RequeueAll { key } => {
+            ConnectionCommand::RequeueAll { key } => {
                 if let Some(frames) = self.live_channel_mut(key).map(ChannelState::requeue_all) {
                     self.output.push(frames);
                 }
             }
-            Command::Send { key, frame } => {
+            ConnectionCommand::Send { key, frame } => {
                 if self.live_channel_mut(key).is_some() {
                     self.send(key.number, frame);
                 }
             }
-            Command::CloseChannel { key } => {
+            ConnectionCommand::CloseChannel { key } => {
                 if self.live_channel_mut(key).is_some() {
                     self.close_channel(key.number, REPLY_SUCCESS, "closed by the client");
                 }
             }
-            Command::Close { deadline } => self.start_close(deadline),
+            ConnectionCommand::Close { deadline } => self.start_close(deadline),
         }
     }
 
     /// Fails a command that arrived after the connection started closing.
-    pub(crate) fn refuse_command(&self, command: Command) {
+    pub(crate) fn refuse_command(&self, command: ConnectionCommand) {
         let reason = self.closed.borrow().clone();
         let reason = reason.unwrap_or_else(|| requested_close("the connection is being closed"));
         match command {
-            Command::OpenChannel { reply } => drop(reply.send(Err(ChannelError::ConnectionLost(reason)))),
-            Command::Call(call) => drop(call.reply.send(Err(ChannelError::ConnectionLost(reason)))),
-            Command::Publish(publish) => {
+            ConnectionCommand::OpenChannel { reply } => {
+                drop(reply.send(Err(ChannelError::ConnectionLost(reason))))
+            }
+            ConnectionCommand::Call(call) => drop(call.reply.send(Err(ChannelError::ConnectionLost(reason)))),
+            ConnectionCommand::Publish(publish) => {
                 drop(publish.reply.send(Verdict::unavailable(format!("connection ended: {reason}"))));
             }
-            Command::Ack { .. }
-            | Command::Nack { .. }
-            | Command::RequeueAll { .. }
-            | Command::Send { .. }
-            | Command::CloseChannel { .. }
-            | Command::Close { .. } => {}
+            ConnectionCommand::Ack { .. }
+            | ConnectionCommand::Nack { .. }
+            | ConnectionCommand::RequeueAll { .. }
+            | ConnectionCommand::Send { .. }
+            | ConnectionCommand::CloseChannel { .. }
+            | ConnectionCommand::Close { .. } => {}
         }
     }
 
@@ -364,7 +368,7 @@ impl Session {
         let key = ChannelKey { number, serial: self.last_serial };
         let (mut state, end) = ChannelState::new(key);
         let (opened_sender, opened) = oneshot::channel();
-        let call = crate::command::Call {
+        let call = crate::command::MethodCall {
             key,
             frame: request::fixed_method(number, method::CHANNEL_OPEN, &[0]),
             expects: &[method::CHANNEL_OPEN_OK],
@@ -391,8 +395,8 @@ impl Session {
         self.channels.get_mut(&key.number).filter(|channel| channel.key == key && !channel.closing)
     }
 
-    fn publish(&mut self, publish: Publish, now: Instant) {
-        let Publish { key, frames, message_id, deadline, reply } = publish;
+    fn publish(&mut self, publish: PublishRequest, now: Instant) {
+        let PublishRequest { key, frames, message_id, deadline, reply } = publish;
         let blocked = self.blocked.borrow().as_ref().map(|reason| blocked_text(reason));
         self.is_congested &= !self.output.is_empty();
         let is_congested = self.is_congested;
@@ -414,11 +418,11 @@ impl Session {
         self.last_serial += 1;
         let due = (deadline, self.last_serial);
         self.deadlines.insert(due, key.number);
-        self.output.push_publish(frames, Queued { key, message_id, due, reply });
+        self.output.push_publish(frames, UnwrittenPublish { key, message_id, due, reply });
     }
 
     /// Fails the unwritten publishes that match `unwanted` as not sent.
-    fn refuse_queued(&mut self, reason: &str, unwanted: impl Fn(&Queued) -> bool) {
+    fn refuse_queued(&mut self, reason: &str, unwanted: impl Fn(&UnwrittenPublish) -> bool) {
         for queued in self.output.cancel_unwritten(unwanted) {
             self.deadlines.remove(queued.due);
             drop(queued.reply.send(Verdict::unavailable(reason)));
@@ -461,10 +465,10 @@ impl Session {
 
     /// Ends the connection, and fails everything that is pending on it.
     fn finish(&mut self, reason: CloseReason, now: Instant) {
-        if matches!(self.phase, Phase::Ended(_)) {
+        if matches!(self.phase, SessionPhase::Ended(_)) {
             return;
         }
-        self.phase = Phase::Ended(now + FINAL_WRITE_TIMEOUT);
+        self.phase = SessionPhase::Ended(now + FINAL_WRITE_TIMEOUT);
         self.closed.send_replace(Some(reason.clone()));
         self.refuse_queued(&format!("connection ended: {reason}"), |_| true);
         self.output.clear_unwritten();
@@ -486,7 +490,7 @@ fn requested_close(text: &str) -> CloseReason {
     CloseReason { code: REPLY_SUCCESS, text: text.to_owned(), by: ClosedBy::Client }
 }
 
-impl Session {
+impl AmqpSession {
     /// Processes one frame. Frames must be passed in the order received.
     pub(crate) fn on_frame(&mut self, frame: &Frame, now: Instant) -> Result<(), Fatal> {
         match (frame.kind, frame.channel) {
@@ -494,7 +498,7 @@ impl Session {
             (FrameKind::Heartbeat, _) => Err(Fatal::unexpected("a heartbeat on a channel")),
             (FrameKind::Method, channel) => {
                 let method =
-                    Incoming::decode(&frame.payload).map_err(|error| Fatal::syntax(error.to_string()))?;
+                    ServerMethod::decode(&frame.payload).map_err(|error| Fatal::syntax(error.to_string()))?;
                 if channel == 0 {
                     self.on_connection_method(method, now)
                 } else {

@@ -34,11 +34,11 @@ pub(crate) struct TooLong {
 }
 
 /// Decodes values from the front of a byte slice.
-pub(crate) struct Reader<'a> {
+pub(crate) struct WireReader<'a> {
     rest: &'a [u8],
 }
 
-impl<'a> Reader<'a> {
+impl<'a> WireReader<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
         Self { rest: bytes }
     }
@@ -108,7 +108,7 @@ impl<'a> Reader<'a> {
         if depth > MAX_DEPTH {
             return Err(WireError::TooDeep);
         }
-        let mut inner = Reader::new(self.long_bytes("a table")?);
+        let mut inner = WireReader::new(self.long_bytes("a table")?);
         let mut table = FieldTable::new();
         while !inner.is_empty() {
             let key = inner.short()?;
@@ -149,7 +149,7 @@ impl<'a> Reader<'a> {
                 if depth >= MAX_DEPTH {
                     return Err(WireError::TooDeep);
                 }
-                let mut inner = Reader::new(self.long_bytes("an array")?);
+                let mut inner = WireReader::new(self.long_bytes("an array")?);
                 let mut values = Vec::new();
                 while !inner.is_empty() {
                     values.push(inner.value(depth + 1)?);

@@ -28,7 +28,7 @@ pub use administration::{Administration, QUEUE_FILE_FIX};
 pub use destination::EmbeddedDestination;
 pub use search::{Look, look_for};
 pub use source::{EmbeddedReceipt, EmbeddedSource, SourceOptions};
-use writer::{Command, Writer};
+use writer::{QueueWriter, WriterCommand};
 
 /// Capacity of the writer's command channel. Callers wait when the channel is full.
 const COMMANDS_MAX: usize = 1024;
@@ -72,13 +72,13 @@ pub struct QueueCounts {
 /// destination, source and receipt is dropped.
 #[derive(Clone, Debug)]
 pub struct Queue {
-    shared: Arc<Shared>,
+    shared: Arc<SharedQueueFile>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct SharedQueueFile {
     path: PathBuf,
-    commands: mpsc::Sender<Command>,
+    commands: mpsc::Sender<WriterCommand>,
     readiness: watch::Receiver<Readiness>,
     /// Incremented by each commit that makes messages available, to wake the sources in this process.
     arrivals: watch::Sender<u64>,
@@ -94,9 +94,9 @@ impl Queue {
         let (commands, receiver) = mpsc::channel(COMMANDS_MAX);
         let (readiness_sender, readiness) = watch::channel(Readiness::Accepting);
         let arrivals = watch::Sender::new(0);
-        let writer = Writer::open(&path, receiver, readiness_sender, arrivals.clone()).await?;
+        let writer = QueueWriter::open(&path, receiver, readiness_sender, arrivals.clone()).await?;
         tokio::spawn(writer.run());
-        Ok(Self { shared: Arc::new(Shared { path, commands, readiness, arrivals }) })
+        Ok(Self { shared: Arc::new(SharedQueueFile { path, commands, readiness, arrivals }) })
     }
 
     /// Returns the path of the queue file.
@@ -122,12 +122,14 @@ impl Queue {
             }
         }
         let topics = topics.iter().map(|topic| (*topic).to_owned()).collect();
-        self.shared.request(|answer| Command::Declare { queue: queue.to_owned(), topics, answer }).await?
+        self.shared
+            .request(|answer| WriterCommand::Declare { queue: queue.to_owned(), topics, answer })
+            .await?
     }
 
     /// Returns the message counts of all declared queues, sorted by name.
     pub async fn counts(&self) -> Result<Vec<QueueCounts>, QueueError> {
-        self.shared.request(|answer| Command::Count { answer }).await?
+        self.shared.request(|answer| WriterCommand::Count { answer }).await?
     }
 
     /// Returns a destination that publishes to the queues bound to each route key. `origin` is the zero point
@@ -146,8 +148,11 @@ impl Queue {
     }
 }
 
-impl Shared {
-    async fn request<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command) -> Result<T, QueueError> {
+impl SharedQueueFile {
+    async fn request<T>(
+        &self,
+        command: impl FnOnce(oneshot::Sender<T>) -> WriterCommand,
+    ) -> Result<T, QueueError> {
         let (answer, answered) = oneshot::channel();
         self.commands.send(command(answer)).await.map_err(|_| QueueError::Closed)?;
         answered.await.map_err(|_| QueueError::Closed)

@@ -31,15 +31,15 @@ use consign_core::route::{DestinationName, Limits};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
-use connection::{Connection, Failure, Host};
-use request::Request;
+use connection::{ExchangeFailure, Host, HttpConnection};
+use request::HttpRequest;
 
 pub use consign_socket::{TlsError, TlsOptions};
 pub use guard::Network;
 pub use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 pub use proxy::Proxies;
 pub use request::Encoding;
-use rules::Receiver;
+use rules::ReceiverKind;
 pub use rules::{AnswerRule, Condition, Lookup, Meaning};
 pub use signing::SigningKey;
 pub use url::Url;
@@ -164,7 +164,7 @@ impl Provider {
     pub async fn probe(&self, timeout: Duration) -> Result<String, String> {
         let connect =
             async |host: &Host| host.connect(Instant::now() + timeout).await.map_err(|it| it.to_string());
-        let Connection { route, forward, .. } = connect(&self.host).await?;
+        let HttpConnection { route, forward, .. } = connect(&self.host).await?;
         if let Some(host) = &self.lookup_host {
             connect(host).await?;
         }
@@ -206,7 +206,7 @@ struct HttpConversation<'p> {
     event: &'p Event,
     deadline: Instant,
     /// The request and the connection that `connect` has prepared for `send`.
-    ready: Option<(Request, Connection)>,
+    ready: Option<(HttpRequest, HttpConnection)>,
     /// How long the response to the last lookup had been cached.
     lookup_age: Duration,
     /// Whether an earlier attempt of this request may have reached the provider.
@@ -260,14 +260,16 @@ impl Conversation for HttpConversation<'_> {
         };
         let response = match exchanging.await {
             Ok(response) => response,
-            Err(Failure::Lost(why)) => {
+            Err(ExchangeFailure::Lost(why)) => {
                 return Reply::Open(Outcome::Unknown(UnknownReason::ConnectionLost(why)));
             }
-            Err(Failure::Unreadable(why)) => {
+            Err(ExchangeFailure::Unreadable(why)) => {
                 return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(why)));
             }
-            Err(Failure::TimedOut) => return Reply::Open(Outcome::Unknown(UnknownReason::ConfirmTimedOut)),
-            Err(failure @ (Failure::Forbidden(_) | Failure::Unsent(_))) => {
+            Err(ExchangeFailure::TimedOut) => {
+                return Reply::Open(Outcome::Unknown(UnknownReason::ConfirmTimedOut));
+            }
+            Err(failure @ (ExchangeFailure::Forbidden(_) | ExchangeFailure::Unsent(_))) => {
                 return Reply::Undone(unsent(failure));
             }
         };
@@ -279,7 +281,7 @@ impl Conversation for HttpConversation<'_> {
         }
 
         let _span = tracing::warn_span!("answer", destination = %name, event_id = %self.event.id).entered();
-        let receiver = Receiver::of(self.event, &credentials);
+        let receiver = ReceiverKind::of(self.event, &credentials);
         rules::interpret(options, &credentials, receiver, &response, self.is_retry)
     }
 
@@ -309,9 +311,9 @@ impl Conversation for HttpConversation<'_> {
 }
 
 /// Returns the outcome of a request of which no byte was sent.
-fn unsent(failure: Failure) -> Outcome {
+fn unsent(failure: ExchangeFailure) -> Outcome {
     match failure {
-        Failure::Forbidden(text) => Outcome::Unroutable { code: 0, text },
+        ExchangeFailure::Forbidden(text) => Outcome::Unroutable { code: 0, text },
         other => Outcome::Refused { reason: other.to_string(), retry_after: None },
     }
 }

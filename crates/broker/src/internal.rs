@@ -70,7 +70,7 @@ pub fn is_queue_denied(error: &anyhow::Error) -> bool {
 pub fn is_broker_outage(error: &anyhow::Error) -> bool {
     let adapters: &[fn(&anyhow::Error) -> bool] = &[
         #[cfg(feature = "aws")]
-        |error| error.downcast_ref().is_some_and(crate::aws::failure::Failure::is_unavailable),
+        |error| error.downcast_ref().is_some_and(crate::aws::failure::AwsFailure::is_unavailable),
         #[cfg(feature = "kafka")]
         |error| error.downcast_ref().is_some_and(crate::kafka::KafkaError::is_unreachable),
         #[cfg(feature = "rabbitmq")]

@@ -7,13 +7,13 @@ mod history;
 mod probe;
 pub(crate) mod reason;
 
-pub(crate) use history::History;
+pub(crate) use history::FailureHistory;
 pub(crate) use probe::ProbeTimer;
 pub use reason::FailureReason;
 
 /// The cause of a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum FailureVerdict {
     /// The event or message: it keeps failing while others succeed.
     Poison,
     /// There is not enough evidence yet.

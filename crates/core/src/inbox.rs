@@ -100,7 +100,7 @@ pub enum ProcessError {
 
 /// What the inbox knows about a failure beyond its error. The consumer engine uses it to decide what is at fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub(crate) enum FailureOrigin {
     /// The error needs no special handling.
     AsReported,
     /// The error looks like an outage or a schema error, but only the handler's statement failed: the message may be the cause.
@@ -114,14 +114,14 @@ pub(crate) enum Cause {
 }
 
 #[derive(Clone, Debug)]
-struct Failure {
+struct InboxFailure {
     error: ProcessError,
-    cause: Cause,
+    cause: FailureOrigin,
 }
 
-impl From<ProcessError> for Failure {
+impl From<ProcessError> for InboxFailure {
     fn from(error: ProcessError) -> Self {
-        Self { error, cause: Cause::AsReported }
+        Self { error, cause: FailureOrigin::AsReported }
     }
 }
 
@@ -320,7 +320,7 @@ pub struct Failed<R> {
     pub error: ProcessError,
     /// The message.
     pub message: Message,
-    pub(crate) cause: Cause,
+    pub(crate) cause: FailureOrigin,
     receipt: R,
 }
 
@@ -328,7 +328,12 @@ impl<R: Receipt> Failed<R> {
     /// Wraps a delivery that was rejected before any transaction, for example because it has no business key.
     pub fn refused(delivery: Delivery<R>, reason: impl Into<String>) -> Self {
         let Delivery { message, receipt } = delivery;
-        Self { error: ProcessError::Handler(reason.into()), cause: Cause::AsReported, message, receipt }
+        Self {
+            error: ProcessError::Handler(reason.into()),
+            cause: FailureOrigin::AsReported,
+            message,
+            receipt,
+        }
     }
 
     /// Returns the delivery for a retry in memory, as needed during a database outage. Brokers drop a message
@@ -345,7 +350,7 @@ impl<R: Receipt> Failed<R> {
 
     /// Returns whether the database or the handler rejected the message's values, as a constraint does.
     pub(crate) fn is_data_error(&self) -> bool {
-        matches!(self.error, ProcessError::Handler(_)) && self.cause == Cause::AsReported
+        matches!(self.error, ProcessError::Handler(_)) && self.cause == FailureOrigin::AsReported
     }
 
     pub(crate) fn retries_locally(&self) -> bool {
@@ -489,12 +494,12 @@ impl<R, H> Unit<R, H> {
     reason = "both variants hold the delivery, so boxing one would only add a move"
 )]
 fn conclude<R>(
-    result: Result<Success, Failure>,
+    result: Result<Success, InboxFailure>,
     message: Message,
     receipt: R,
 ) -> Result<Committed<R>, Failed<R>> {
     match result {
         Ok(Success { processed, warning }) => Ok(Committed { processed, message, warning, receipt }),
-        Err(Failure { error, cause }) => Err(Failed { error, message, cause, receipt }),
+        Err(InboxFailure { error, cause }) => Err(Failed { error, message, cause, receipt }),
     }
 }

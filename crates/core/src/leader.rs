@@ -47,7 +47,7 @@ pub struct Leader {
     /// The rows that another transaction had locked, and until when to skip each.
     locked: HashMap<String, Monotonic>,
     /// The position in the table, once the leader reads by sequence. `record_expiry` moves it back to the start.
-    reading: Option<sequence::Reading>,
+    reading: Option<sequence::ReadState>,
 }
 
 #[derive(Clone, Copy, Debug)]

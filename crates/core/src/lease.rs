@@ -9,7 +9,7 @@ use crate::fencing::Lease;
 use crate::outcome::Proof;
 use crate::route::Route;
 use crate::safeguard::Safeguard;
-use crate::settle::{ReleaseCause, Settlement, Transition, Trial, Tries};
+use crate::settle::{ReleaseCause, RowTries, Settlement, Transition, Trial};
 use crate::time::Monotonic;
 
 pub use crate::fencing::LeaseToken;
@@ -76,7 +76,7 @@ impl ClaimRequest {
     /// Creates the settlement that marks a claimed but unreadable row DEAD.
     pub fn malformed(&self, id: EventId, reason: impl Into<String>) -> Settlement {
         let to = Transition::Dead { reason: reason.into() };
-        Settlement::new(id, self.lease(), Trial::Untried, Tries::default(), to)
+        Settlement::new(id, self.lease(), Trial::Untried, RowTries::default(), to)
     }
 
     fn lease(&self) -> Lease {
@@ -199,7 +199,7 @@ impl Claim {
     }
 
     fn untried(self, to: Transition) -> Settlement {
-        let tries = Tries { attempt: self.attempt, age: self.age };
+        let tries = RowTries { attempt: self.attempt, age: self.age };
         Settlement::of_event(self.event, self.lease, Trial::Untried, tries, to)
     }
 
@@ -307,7 +307,7 @@ impl Pending {
     }
 
     pub(crate) fn settle(self, to: Transition) -> Settlement {
-        let tries = Tries { attempt: self.attempt, age: self.age };
+        let tries = RowTries { attempt: self.attempt, age: self.age };
         Settlement::of_event(self.event, self.lease, self.trial, tries, to)
     }
 

@@ -34,16 +34,16 @@ pub enum Intake {
 }
 
 #[derive(Debug)]
-struct Unfinished<T> {
+struct UnfinishedRecord<T> {
     record: T,
     bytes: usize,
     delivered: bool,
 }
 
 #[derive(Debug)]
-struct Partition<T> {
+struct PartitionState<T> {
     assignment: u64,
-    unfinished: BTreeMap<i64, Unfinished<T>>,
+    unfinished: BTreeMap<i64, UnfinishedRecord<T>>,
     /// The next offset to read. It is unknown until the first record if the group has no committed offset.
     position: Option<i64>,
     /// The last offset that was committed, or sent in a commit that has not failed.
@@ -53,7 +53,7 @@ struct Partition<T> {
     revoked: bool,
 }
 
-impl<T> Partition<T> {
+impl<T> PartitionState<T> {
     fn finished_prefix(&self) -> Option<i64> {
         let lowest =
             self.unfinished.keys().next().filter(|_| !Safeguard::FinishedPrefix.is_disabled_by_test());
@@ -64,7 +64,7 @@ impl<T> Partition<T> {
 /// The assigned partitions of one consumer, and their unfinished records of type `T`.
 #[derive(Debug)]
 pub struct Offsets<T> {
-    partitions: BTreeMap<i32, Partition<T>>,
+    partitions: BTreeMap<i32, PartitionState<T>>,
     ready: VecDeque<Ticket>,
     retries: BTreeSet<(Monotonic, Ticket)>,
     assignments: u64,
@@ -95,7 +95,7 @@ impl<T: Clone> Offsets<T> {
     pub fn assign(&mut self, partition: i32, committed: Option<i64>) {
         self.release(partition);
         self.assignments += 1;
-        let assigned = Partition {
+        let assigned = PartitionState {
             assignment: self.assignments,
             unfinished: BTreeMap::new(),
             position: committed,
@@ -160,7 +160,7 @@ impl<T: Clone> Offsets<T> {
             return;
         }
         partition.position = Some(position.offset + 1);
-        partition.unfinished.insert(position.offset, Unfinished { record, bytes, delivered: false });
+        partition.unfinished.insert(position.offset, UnfinishedRecord { record, bytes, delivered: false });
         self.ready.push_back(Ticket { position, assignment: partition.assignment });
         self.records += 1;
         self.bytes += bytes;
@@ -220,7 +220,7 @@ impl<T: Clone> Offsets<T> {
         Ok(())
     }
 
-    fn partition_of_ticket(&mut self, ticket: &Ticket) -> Result<&mut Partition<T>, ReceiptLost> {
+    fn partition_of_ticket(&mut self, ticket: &Ticket) -> Result<&mut PartitionState<T>, ReceiptLost> {
         let number = ticket.position.partition;
         match self.partitions.get_mut(&number) {
             Some(partition)

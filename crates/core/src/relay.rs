@@ -49,15 +49,15 @@ pub use report::{Report, Totals};
 pub use settings::{DeadHead, Order, RelaySettings};
 pub use stopping::pause::{PAUSE_PREFIX, pause_reason};
 
-use cooperation::handover::Handover;
-use cooperation::reach::Reach;
+use cooperation::handover::RouteHandover;
+use cooperation::reach::RelayReach;
 use cooperation::route_circuits::RouteCircuits;
 use destination::DestinationState;
 use failures::backoff::Backoff;
 use failures::recall::{RecallState, Waits};
 use failures::route_wait::{AwaitedRoute, RouteWaits};
 use failures::stagger::Stagger;
-use failures::unreadable::Unreadable;
+use failures::unreadable::UnreadableSeries;
 use log_limiter::LogLimiter;
 use order::chains::Chains;
 use order::rewind::Rewind;
@@ -117,7 +117,7 @@ pub enum Command {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
+enum RelayPhase {
     Running,
     Draining {
         until: Monotonic,
@@ -134,7 +134,7 @@ pub struct Relay<D> {
     routes: RouteTable,
     /// The source of jitter and lease tokens.
     draw: D,
-    phase: Phase,
+    phase: RelayPhase,
     destinations: BTreeMap<DestinationName, DestinationState>,
     /// Claimed rows that wait for an earlier event of their aggregate.
     chains: Chains,
@@ -178,10 +178,10 @@ pub struct Relay<D> {
     route_circuits: RouteCircuits,
     route_waits: RouteWaits,
     /// Decides when to stand by for a relay that has more routes.
-    handover: Handover,
+    handover: RouteHandover,
     /// Decides when to yield to a relay that is connected to more brokers.
-    reach: Reach,
-    unreadable: Unreadable,
+    reach: RelayReach,
+    unreadable: UnreadableSeries,
     /// When a row was last marked SENT.
     sent_at: Option<Monotonic>,
     /// Failures to mark a row SENT since `sent_at`.
@@ -210,7 +210,7 @@ impl<D: RandomSource> Relay<D> {
             settings,
             routes,
             draw,
-            phase: Phase::Running,
+            phase: RelayPhase::Running,
             destinations,
             chains,
             rewind: Rewind::default(),
@@ -238,9 +238,9 @@ impl<D: RandomSource> Relay<D> {
             sweep_backoff: Backoff::default(),
             route_circuits: RouteCircuits::new(now),
             route_waits: RouteWaits::default(),
-            handover: Handover::default(),
-            reach: Reach::default(),
-            unreadable: Unreadable::default(),
+            handover: RouteHandover::default(),
+            reach: RelayReach::default(),
+            unreadable: UnreadableSeries::default(),
             sent_at: None,
             sent_rejections: None,
             postponed: BTreeMap::new(),
@@ -258,7 +258,7 @@ impl<D: RandomSource> Relay<D> {
 
     /// Processes one input and queues the resulting commands. Inputs after [`Command::Stopped`] are ignored.
     pub fn handle(&mut self, now: Monotonic, input: Input) {
-        if self.phase == Phase::Stopped {
+        if self.phase == RelayPhase::Stopped {
             return;
         }
 
@@ -298,7 +298,7 @@ impl<D: RandomSource> Relay<D> {
     /// Records an outcome like [`Input::Outcome`], but starts no further work. After the last of several outcomes,
     /// pass [`Input::Timer`] to [`handle`](Self::handle), so that the engine takes one step for all of them.
     pub fn record_outcome(&mut self, now: Monotonic, id: PublishId, outcome: Outcome) {
-        if self.phase != Phase::Stopped {
+        if self.phase != RelayPhase::Stopped {
             self.handle_outcome(now, id, outcome);
         }
     }
@@ -325,10 +325,10 @@ impl<D: RandomSource> Relay<D> {
         };
         let claim = self.handover.standby().map_or(claim, |(_, until)| Some(*until));
         let drain = match self.phase {
-            Phase::Draining { until } => Some(until),
-            Phase::Running | Phase::Abandoning | Phase::Stopped => None,
+            RelayPhase::Draining { until } => Some(until),
+            RelayPhase::Running | RelayPhase::Abandoning | RelayPhase::Stopped => None,
         };
-        let running = self.phase == Phase::Running;
+        let running = self.phase == RelayPhase::Running;
         let sweep = (running && !self.sweeping).then_some(self.sweep_due);
         let settle = if self.settling == 0 { self.settle_due } else { None };
         let settle = settle.map(|due| due.max(self.lingers_until()));
@@ -401,7 +401,7 @@ impl<D: RandomSource> Relay<D> {
         if let Some(at) = self.handover.exchange_at() {
             self.route_circuits.exchange_by(at);
         }
-        if self.phase == Phase::Running
+        if self.phase == RelayPhase::Running
             && let Some(mut notes) = self.route_circuits.start_exchange(now)
         {
             notes.extend(self.handover_entries(now));
@@ -410,8 +410,8 @@ impl<D: RandomSource> Relay<D> {
         }
 
         let busy = self.claiming || self.sweeping || self.held() > 0;
-        if self.phase != Phase::Running && !busy {
-            self.phase = Phase::Stopped;
+        if self.phase != RelayPhase::Running && !busy {
+            self.phase = RelayPhase::Stopped;
             self.commands.push_back(Command::Stopped);
         }
     }

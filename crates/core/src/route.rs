@@ -195,7 +195,9 @@ impl RouteTable {
     pub fn of_outbox(&self, name: &str) -> Self {
         let mut routes = self.clone();
         let parts = routes.rules.iter_mut().flat_map(|rule| &mut rule.key.0);
-        parts.filter(|part| **part == Part::Outbox).for_each(|part| *part = Part::Literal(name.into()));
+        parts
+            .filter(|part| **part == RouteKeyPart::Outbox)
+            .for_each(|part| *part = RouteKeyPart::Literal(name.into()));
         routes
     }
 
@@ -249,7 +251,7 @@ impl RouteTable {
                 key.split('.').map(common).collect::<Vec<_>>().join(".")
             }
             (None, Some(rule)) => rule.key.to_string(),
-            (None, None) => Part::EventType.to_string(),
+            (None, None) => RouteKeyPart::EventType.to_string(),
         }
     }
 
@@ -279,10 +281,10 @@ impl RouteTable {
 
 /// A route key with placeholders: `{event_type}`, `{aggregate_type}`, `{aggregate_id}`, `{business_key}` and `{outbox}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Template(Vec<Part>);
+pub struct Template(Vec<RouteKeyPart>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Part {
+enum RouteKeyPart {
     Literal(String),
     EventType,
     AggregateType,
@@ -298,7 +300,7 @@ impl fmt::Display for Template {
     }
 }
 
-impl fmt::Display for Part {
+impl fmt::Display for RouteKeyPart {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
             Self::Literal(literal) => literal,
@@ -340,17 +342,17 @@ impl Template {
         while let Some(open) = rest.find('{') {
             let (literal, tail) = rest.split_at(open);
             if !literal.is_empty() {
-                parts.push(Part::Literal(literal.into()));
+                parts.push(RouteKeyPart::Literal(literal.into()));
             }
 
             let close =
                 tail.find('}').ok_or_else(|| InvalidTemplate::Unclosed { template: template.into() })?;
             parts.push(match &tail[1..close] {
-                "event_type" => Part::EventType,
-                "aggregate_type" => Part::AggregateType,
-                "aggregate_id" => Part::AggregateId,
-                "business_key" => Part::BusinessKey,
-                "outbox" => Part::Outbox,
+                "event_type" => RouteKeyPart::EventType,
+                "aggregate_type" => RouteKeyPart::AggregateType,
+                "aggregate_id" => RouteKeyPart::AggregateId,
+                "business_key" => RouteKeyPart::BusinessKey,
+                "outbox" => RouteKeyPart::Outbox,
                 name => {
                     return Err(InvalidTemplate::UnknownPlaceholder {
                         template: template.into(),
@@ -362,24 +364,24 @@ impl Template {
         }
 
         if !rest.is_empty() {
-            parts.push(Part::Literal(rest.into()));
+            parts.push(RouteKeyPart::Literal(rest.into()));
         }
         Ok(Self(parts))
     }
 
     /// Returns true if the template contains `{aggregate_id}`.
     pub fn has_aggregate_id(&self) -> bool {
-        self.0.contains(&Part::AggregateId)
+        self.0.contains(&RouteKeyPart::AggregateId)
     }
 
     fn render<'a>(&'a self, outbox: &'a str, event: &'a Event) -> String {
-        let text = |part: &'a Part| match part {
-            Part::Literal(literal) => literal.as_str(),
-            Part::EventType => &event.event_type,
-            Part::AggregateType => event.aggregate.kind.as_deref().unwrap_or_default(),
-            Part::AggregateId => event.aggregate.id.as_deref().unwrap_or_default(),
-            Part::BusinessKey => event.business_key.as_deref().unwrap_or_default(),
-            Part::Outbox => outbox,
+        let text = |part: &'a RouteKeyPart| match part {
+            RouteKeyPart::Literal(literal) => literal.as_str(),
+            RouteKeyPart::EventType => &event.event_type,
+            RouteKeyPart::AggregateType => event.aggregate.kind.as_deref().unwrap_or_default(),
+            RouteKeyPart::AggregateId => event.aggregate.id.as_deref().unwrap_or_default(),
+            RouteKeyPart::BusinessKey => event.business_key.as_deref().unwrap_or_default(),
+            RouteKeyPart::Outbox => outbox,
         };
         let mut key = String::with_capacity(self.0.iter().map(|part| text(part).len()).sum());
         key.extend(self.0.iter().map(text));

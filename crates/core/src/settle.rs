@@ -54,7 +54,7 @@ pub struct Settlement {
     /// Whether the row was published under this lease.
     trial: Trial,
     /// The attempts under all leases and the row's age, for the retry limits.
-    tries: Tries,
+    tries: RowTries,
     to: Transition,
     /// The provider's answer that ended an HTTP call: a success, or a rejection.
     ending: Option<Arc<Ending>>,
@@ -85,7 +85,7 @@ pub(crate) enum ReleaseCause {
 
 /// A row's attempt count, including the current claim, and its age.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Tries {
+pub(crate) struct RowTries {
     pub(crate) attempt: u32,
     pub(crate) age: Duration,
 }
@@ -100,7 +100,7 @@ pub enum Trial {
 }
 
 impl Settlement {
-    pub(crate) fn new(id: EventId, lease: Lease, trial: Trial, tries: Tries, to: Transition) -> Self {
+    pub(crate) fn new(id: EventId, lease: Lease, trial: Trial, tries: RowTries, to: Transition) -> Self {
         let ending =
             if let Transition::Sent(Proof::Answered(ending)) = &to { Some(Arc::clone(ending)) } else { None };
         Self {
@@ -125,7 +125,7 @@ impl Settlement {
         event: Arc<Event>,
         lease: Lease,
         trial: Trial,
-        tries: Tries,
+        tries: RowTries,
         to: Transition,
     ) -> Self {
         let may_return = lease.is_in_sequence && matches!(to, Transition::Release { .. });
@@ -166,7 +166,7 @@ impl Settlement {
         self.lease.ends
     }
 
-    pub(crate) fn tries(&self) -> Tries {
+    pub(crate) fn tries(&self) -> RowTries {
         self.tries
     }
 

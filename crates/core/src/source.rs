@@ -61,8 +61,8 @@ pub use settle::{Action, Settling, Transfer, Write, Written};
 pub use step::{Answer, Step, StoredState};
 
 use claim::Claiming;
-use copies::Copies;
-use term::Term;
+use copies::ClaimedCopies;
+use term::LeaderTerm;
 use turns::Turns;
 
 /// The most ids or aggregates that one statement leaves out. MySQL and SQLite need a parameter for each.
@@ -122,12 +122,12 @@ pub struct SourceLeader {
     held_max: usize,
     table: Table,
     /// `None` until this relay has the leader lease and the table is adopted.
-    term: Option<Term>,
+    term: Option<LeaderTerm>,
     /// Whether this relay lost its last lease while it kept running. The stored state counts that as a crash.
     has_outlived_term: bool,
     claiming: Claiming,
     turns: Turns,
-    copies: Copies,
+    copies: ClaimedCopies,
     /// The earliest time to compare all copies with their entries again.
     next_follow: Monotonic,
     /// The earliest time to check again whether an operator has adopted the table.
@@ -145,7 +145,7 @@ impl SourceLeader {
             has_outlived_term: false,
             claiming: Claiming::default(),
             turns: Turns::default(),
-            copies: Copies::default(),
+            copies: ClaimedCopies::default(),
             next_follow: Monotonic::default(),
             next_adoption_check: Monotonic::default(),
         }

@@ -15,7 +15,7 @@ pub(crate) mod scan;
 mod shape;
 mod upsert;
 
-use scan::{Piece, pieces};
+use scan::{SqlPiece, pieces};
 pub use shape::{InsertShape, Role, SetShape, UpdateShape};
 use upsert::Upsert;
 
@@ -170,28 +170,28 @@ impl Statement {
         let pieces = pieces(sql, syntax)?;
         for &piece in &pieces {
             match piece {
-                Piece::Parameter(name) if !known.contains(&name) => return Err(unknown(name, &known)),
-                Piece::Semicolon if first_word.is_none() => return Err(InvalidStatement::Empty),
-                Piece::Semicolon => is_after_semicolon = true,
-                Piece::Word(_) | Piece::Parameter(_) | Piece::Quoted(_) | Piece::Other(_)
+                SqlPiece::Parameter(name) if !known.contains(&name) => return Err(unknown(name, &known)),
+                SqlPiece::Semicolon if first_word.is_none() => return Err(InvalidStatement::Empty),
+                SqlPiece::Semicolon => is_after_semicolon = true,
+                SqlPiece::Word(_) | SqlPiece::Parameter(_) | SqlPiece::Quoted(_) | SqlPiece::Other(_)
                     if is_after_semicolon =>
                 {
                     return Err(InvalidStatement::Several);
                 }
-                Piece::Word(word) => {
+                SqlPiece::Word(word) => {
                     first_word.get_or_insert(word);
                     rewritten.push_str(word);
                 }
-                Piece::Parameter(name) => {
+                SqlPiece::Parameter(name) => {
                     rewritten.push('?');
                     parameters.push(name.to_owned());
                 }
-                Piece::Other(text) => {
+                SqlPiece::Other(text) => {
                     // A statement begins with a word; anything else is reported as its kind.
                     first_word.get_or_insert(text);
                     rewritten.push_str(text);
                 }
-                Piece::Quoted(text) | Piece::Space(text) => rewritten.push_str(text),
+                SqlPiece::Quoted(text) | SqlPiece::Space(text) => rewritten.push_str(text),
             }
         }
 

@@ -4,8 +4,8 @@
 //! message can no longer be waiting in its queue. A *foreign* consumer is another program that writes its own
 //! records.
 //!
-//! Each outbox lists its sent events in the order of an index. A `Ledger` divides that list into consecutive *spans*,
-//! and stores counts instead of event ids, so its size does not depend on the number of missing events.
+//! Each outbox lists its sent events in the order of an index. A `SpanLedger` divides that list into consecutive
+//! *spans*, and stores counts instead of event ids, so its size does not depend on the number of missing events.
 //!
 //! ```text
 //! new events ─► Complete ◄───── records appear ─────┬──────────────┐
@@ -38,7 +38,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 
-use ledger::{Ledger, Span, State};
+use ledger::{EventSpan, SpanLedger, SpanState};
 use matching::{MatchedTypes, RECORDS_KEPT, TOLERANCE};
 use progress::ProgressHistory;
 pub use progress::{PartitionOffsets, Progress};
@@ -208,7 +208,7 @@ pub struct Verification {
     /// Events that were sent before this time are not covered.
     since: Option<Duration>,
     /// By the name of the outbox.
-    ledgers: BTreeMap<String, Ledger>,
+    ledgers: BTreeMap<String, SpanLedger>,
     progress: ProgressHistory,
     /// How the records of each event type were found, which shows whether an absent one is a loss.
     matched: MatchedTypes,
@@ -245,7 +245,7 @@ pub struct Loss {
     /// Whether an earlier round may have found records of these events.
     pub was_verified: bool,
     range: Range,
-    span: Span,
+    span: EventSpan,
 }
 
 impl Verification {
@@ -263,16 +263,16 @@ impl Verification {
     }
 
     fn verified_until(&self) -> Option<Duration> {
-        self.ledgers.values().map(Ledger::verified_until).min()
+        self.ledgers.values().map(SpanLedger::verified_until).min()
     }
 
     /// Returns the ranges with missing or overdue events.
     pub fn losses(&self) -> Vec<Loss> {
-        let of_ledger = |(outbox, ledger): (&String, &Ledger)| {
+        let of_ledger = |(outbox, ledger): (&String, &SpanLedger)| {
             let lost = ledger.spans.iter().enumerate().filter(|(_, span)| span.is_lost());
             lost.map(|(index, span)| Loss {
                 outbox: outbox.clone(),
-                is_certain: span.state == State::Lost { is_certain: true },
+                is_certain: span.state == SpanState::Lost { is_certain: true },
                 was_verified: span.had_records,
                 range: ledger.range(index),
                 span: span.clone(),
@@ -313,18 +313,18 @@ impl Verification {
     /// Stops reporting the events that are now missing or overdue. Returns a time before which they were sent.
     pub fn accept_losses(&mut self) -> Option<Duration> {
         let sent_before = self.spans().filter(|span| span.is_lost()).map(|span| span.sent_before).max();
-        self.accept_spans(Span::is_lost);
+        self.accept_spans(EventSpan::is_lost);
         sent_before
     }
 
     /// Accepts the dropped and unmatched events, and returns their number.
     pub fn accept_unchecked(&mut self) -> u64 {
         let unmatched = self.summary().unmatched;
-        self.accept_spans(|span| matches!(span.state, State::Complete { .. }) && span.unmatched > 0);
+        self.accept_spans(|span| matches!(span.state, SpanState::Complete { .. }) && span.unmatched > 0);
         unmatched - self.summary().unmatched + self.closed.accept_dropped()
     }
 
-    fn accept_spans(&mut self, is_accepted: fn(&Span) -> bool) {
+    fn accept_spans(&mut self, is_accepted: fn(&EventSpan) -> bool) {
         for (outbox, ledger) in &mut self.ledgers {
             for span in ledger.spans.iter_mut().filter(|span| is_accepted(span)) {
                 self.closed.add_accepted(outbox, span);
@@ -339,7 +339,7 @@ impl Verification {
         self.closed.restart();
         for ledger in self.ledgers.values_mut() {
             let unjudged = ledger.spans.iter().filter(|span| !span.is_lost());
-            self.closed.add_dropped(unjudged.map(Span::dropped_if_abandoned).sum(), ledger.caught_up_at);
+            self.closed.add_dropped(unjudged.map(EventSpan::dropped_if_abandoned).sum(), ledger.caught_up_at);
             ledger.restart();
         }
         self.matched.forget_matches_by_id();
@@ -364,7 +364,7 @@ impl Verification {
     /// Discards the evidence against waiting events. Call it if the consumer's database could not be read, because the
     /// consumer may have been unable to write to it.
     pub fn interrupt(&mut self) {
-        self.spans_mut().for_each(Span::clear_evidence);
+        self.spans_mut().for_each(EventSpan::clear_evidence);
     }
 
     /// Returns the outboxes whose verification has begun.
@@ -375,8 +375,10 @@ impl Verification {
     /// Forgets the outboxes for which `is_known` returns false.
     pub fn retain_outboxes(&mut self, is_known: impl Fn(&str) -> bool) {
         for (_, ledger) in self.ledgers.iter().filter(|(outbox, _)| !is_known(outbox)) {
-            self.closed
-                .add_dropped(ledger.spans.iter().map(Span::dropped_if_abandoned).sum(), ledger.caught_up_at);
+            self.closed.add_dropped(
+                ledger.spans.iter().map(EventSpan::dropped_if_abandoned).sum(),
+                ledger.caught_up_at,
+            );
         }
         self.ledgers.retain(|outbox, _| is_known(outbox));
         self.sentinels.retain(|sentinel| is_known(&sentinel.outbox));
@@ -387,11 +389,11 @@ impl Verification {
         self.spans().count()
     }
 
-    fn spans(&self) -> impl Iterator<Item = &Span> {
+    fn spans(&self) -> impl Iterator<Item = &EventSpan> {
         self.ledgers.values().flat_map(|ledger| &ledger.spans)
     }
 
-    fn spans_mut(&mut self) -> impl Iterator<Item = &mut Span> {
+    fn spans_mut(&mut self) -> impl Iterator<Item = &mut EventSpan> {
         self.ledgers.values_mut().flat_map(|ledger| &mut ledger.spans)
     }
 }

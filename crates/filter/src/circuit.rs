@@ -19,14 +19,14 @@ const PAUSE_CAP: Duration = Duration::from_mins(1);
 
 /// A closed circuit admits every request. An open circuit admits none until its pause ends, then one probe.
 #[derive(Debug)]
-pub(crate) struct Circuit {
-    state: State,
+pub(crate) struct FilterCircuit {
+    state: FilterCircuitState,
     /// The length of the next pause.
     pause: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum FilterCircuitState {
     Closed {
         failures: u32,
     },
@@ -41,64 +41,67 @@ enum State {
 
 /// Permission to send one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pass {
+pub(crate) enum RequestPermit {
     Ordinary,
     /// The single request that decides whether the circuit closes.
     Probe,
 }
 
-impl Circuit {
+impl FilterCircuit {
     pub(crate) fn new() -> Self {
-        Self { state: State::Closed { failures: 0 }, pause: PAUSE_BASE }
+        Self { state: FilterCircuitState::Closed { failures: 0 }, pause: PAUSE_BASE }
     }
 
     /// Returns permission for one request, or `None` if the circuit is open.
-    pub(crate) fn admit(&mut self, now: Monotonic) -> Option<Pass> {
+    pub(crate) fn admit(&mut self, now: Monotonic) -> Option<RequestPermit> {
         match self.state {
-            State::Closed { .. } => Some(Pass::Ordinary),
-            State::Open { until } if now >= until => {
-                self.state = State::Probing { due: until };
-                Some(Pass::Probe)
+            FilterCircuitState::Closed { .. } => Some(RequestPermit::Ordinary),
+            FilterCircuitState::Open { until } if now >= until => {
+                self.state = FilterCircuitState::Probing { due: until };
+                Some(RequestPermit::Probe)
             }
-            State::Open { .. } | State::Probing { .. } => None,
+            FilterCircuitState::Open { .. } | FilterCircuitState::Probing { .. } => None,
         }
     }
 
     /// Records a success and returns true if it closed the circuit. Only the probe can close the circuit,
     /// because a late response to an older request says little about the server's current state.
-    pub(crate) fn record_success(&mut self, pass: Pass) -> bool {
+    pub(crate) fn record_success(&mut self, pass: RequestPermit) -> bool {
         match (self.state, pass) {
-            (State::Closed { .. }, _) => self.state = State::Closed { failures: 0 },
-            (State::Probing { .. }, Pass::Probe) => {
+            (FilterCircuitState::Closed { .. }, _) => self.state = FilterCircuitState::Closed { failures: 0 },
+            (FilterCircuitState::Probing { .. }, RequestPermit::Probe) => {
                 *self = Self::new();
                 return true;
             }
-            (State::Open { .. }, _) | (State::Probing { .. }, Pass::Ordinary) => {}
+            (FilterCircuitState::Open { .. }, _)
+            | (FilterCircuitState::Probing { .. }, RequestPermit::Ordinary) => {}
         }
         false
     }
 
     /// Records a failure. Returns the length of the pause if the failure opened the circuit.
-    pub(crate) fn record_failure(&mut self, now: Monotonic, pass: Pass) -> Option<Duration> {
+    pub(crate) fn record_failure(&mut self, now: Monotonic, pass: RequestPermit) -> Option<Duration> {
         match (self.state, pass) {
-            (State::Closed { failures }, _) if failures + 1 < FAILURES_TO_OPEN => {
-                self.state = State::Closed { failures: failures + 1 };
+            (FilterCircuitState::Closed { failures }, _) if failures + 1 < FAILURES_TO_OPEN => {
+                self.state = FilterCircuitState::Closed { failures: failures + 1 };
                 None
             }
-            (State::Closed { .. }, _) | (State::Probing { .. }, Pass::Probe) => {
+            (FilterCircuitState::Closed { .. }, _)
+            | (FilterCircuitState::Probing { .. }, RequestPermit::Probe) => {
                 let pause = self.pause;
-                self.state = State::Open { until: now.plus(pause) };
+                self.state = FilterCircuitState::Open { until: now.plus(pause) };
                 self.pause = pause.saturating_mul(2).min(PAUSE_CAP);
                 Some(pause)
             }
-            (State::Open { .. }, _) | (State::Probing { .. }, Pass::Ordinary) => None,
+            (FilterCircuitState::Open { .. }, _)
+            | (FilterCircuitState::Probing { .. }, RequestPermit::Ordinary) => None,
         }
     }
 
     /// Records a cancelled request. If it was the probe, another probe is allowed.
-    pub(crate) fn record_cancellation(&mut self, pass: Pass) {
-        if let (State::Probing { due }, Pass::Probe) = (self.state, pass) {
-            self.state = State::Open { until: due };
+    pub(crate) fn record_cancellation(&mut self, pass: RequestPermit) {
+        if let (FilterCircuitState::Probing { due }, RequestPermit::Probe) = (self.state, pass) {
+            self.state = FilterCircuitState::Open { until: due };
         }
     }
 }
@@ -112,8 +115,8 @@ mod tests {
     }
 
     /// Returns a circuit that opened at second 100.
-    fn open() -> Circuit {
-        let mut circuit = Circuit::new();
+    fn open() -> FilterCircuit {
+        let mut circuit = FilterCircuit::new();
         for failure in 1..=FAILURES_TO_OPEN {
             let pass = circuit.admit(at(100)).unwrap();
             let pause = circuit.record_failure(at(100), pass);
@@ -132,21 +135,21 @@ mod tests {
 
     #[test]
     fn a_success_resets_the_failure_count() {
-        let mut circuit = Circuit::new();
+        let mut circuit = FilterCircuit::new();
         for _ in 0..5 {
-            assert_eq!(circuit.record_failure(at(1), Pass::Ordinary), None);
-            assert_eq!(circuit.record_failure(at(1), Pass::Ordinary), None);
-            assert!(!circuit.record_success(Pass::Ordinary));
+            assert_eq!(circuit.record_failure(at(1), RequestPermit::Ordinary), None);
+            assert_eq!(circuit.record_failure(at(1), RequestPermit::Ordinary), None);
+            assert!(!circuit.record_success(RequestPermit::Ordinary));
         }
 
-        assert_eq!(circuit.admit(at(1)), Some(Pass::Ordinary));
+        assert_eq!(circuit.admit(at(1)), Some(RequestPermit::Ordinary));
     }
 
     #[test]
     fn exactly_one_probe_goes_after_the_pause() {
         let mut circuit = open();
 
-        assert_eq!(circuit.admit(at(105)), Some(Pass::Probe));
+        assert_eq!(circuit.admit(at(105)), Some(RequestPermit::Probe));
         assert_eq!(circuit.admit(at(105)), None);
         assert_eq!(circuit.admit(at(999)), None);
     }
@@ -160,8 +163,9 @@ mod tests {
 
         assert!(circuit.record_success(probe));
 
-        assert_eq!(circuit.admit(at(115)), Some(Pass::Ordinary));
-        let pauses: Vec<_> = (0..3).map(|_| circuit.record_failure(at(115), Pass::Ordinary)).collect();
+        assert_eq!(circuit.admit(at(115)), Some(RequestPermit::Ordinary));
+        let pauses: Vec<_> =
+            (0..3).map(|_| circuit.record_failure(at(115), RequestPermit::Ordinary)).collect();
         assert_eq!(pauses, [None, None, Some(PAUSE_BASE)]);
     }
 
@@ -184,13 +188,13 @@ mod tests {
     #[test]
     fn late_results_of_older_requests_change_nothing() {
         let mut circuit = open();
-        assert!(!circuit.record_success(Pass::Ordinary));
-        assert_eq!(circuit.record_failure(at(104), Pass::Ordinary), None);
+        assert!(!circuit.record_success(RequestPermit::Ordinary));
+        assert_eq!(circuit.record_failure(at(104), RequestPermit::Ordinary), None);
         assert_eq!(circuit.admit(at(104)), None);
 
         let probe = circuit.admit(at(105)).unwrap();
-        assert!(!circuit.record_success(Pass::Ordinary));
-        assert_eq!(circuit.record_failure(at(105), Pass::Ordinary), None);
+        assert!(!circuit.record_success(RequestPermit::Ordinary));
+        assert_eq!(circuit.record_failure(at(105), RequestPermit::Ordinary), None);
         assert_eq!(circuit.admit(at(105)), None);
         assert!(circuit.record_success(probe));
     }
@@ -200,10 +204,10 @@ mod tests {
         let mut circuit = open();
         let probe = circuit.admit(at(105)).unwrap();
 
-        circuit.record_cancellation(Pass::Ordinary);
+        circuit.record_cancellation(RequestPermit::Ordinary);
         assert_eq!(circuit.admit(at(105)), None);
         circuit.record_cancellation(probe);
 
-        assert_eq!(circuit.admit(at(105)), Some(Pass::Probe));
+        assert_eq!(circuit.admit(at(105)), Some(RequestPermit::Probe));
     }
 }

@@ -19,7 +19,7 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
 /// Why a request failed. Omits the server's error text, because some servers echo commands with passwords.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Failure {
+pub(crate) enum RedisFailure {
     #[error("the request timed out")]
     TimedOut,
     #[error("the server refuses connections")]
@@ -30,7 +30,7 @@ pub(crate) enum Failure {
     Broken(String),
 }
 
-impl Failure {
+impl RedisFailure {
     fn spoils_connection(&self) -> bool {
         match self {
             // The connection may be half open, which later requests would not detect either.
@@ -41,7 +41,7 @@ impl Failure {
     }
 }
 
-impl From<RedisError> for Failure {
+impl From<RedisError> for RedisFailure {
     fn from(error: RedisError) -> Self {
         if error.is_timeout() {
             return Self::TimedOut;
@@ -63,17 +63,17 @@ fn is_plain(code: &str) -> bool {
 }
 
 /// A pending or finished connection attempt, shared by all callers.
-type Attempt = Shared<BoxFuture<'static, Result<MultiplexedConnection, Failure>>>;
+type ConnectAttempt = Shared<BoxFuture<'static, Result<MultiplexedConnection, RedisFailure>>>;
 
 #[derive(Debug)]
-pub(crate) struct Link {
+pub(crate) struct RedisLink {
     options: FilterOptions,
     /// The client from the start, for use while `ca_file` is unusable.
     first_client: Client,
-    attempt: Mutex<Option<Attempt>>,
+    attempt: Mutex<Option<ConnectAttempt>>,
 }
 
-impl Link {
+impl RedisLink {
     pub(crate) fn new(options: FilterOptions) -> Result<Self, FilterError> {
         Ok(Self { first_client: options.client()?, options, attempt: Mutex::new(None) })
     }
@@ -83,13 +83,15 @@ impl Link {
         &self,
         commands: &Pipeline,
         deadline: Instant,
-    ) -> Result<T, Failure> {
+    ) -> Result<T, RedisFailure> {
         let attempt = self.attempt();
         // The attempt continues after a timeout, so that a slow handshake is not restarted by every call.
-        let connected = timeout_at(deadline, attempt.clone()).await.map_err(|_| Failure::TimedOut)?;
+        let connected = timeout_at(deadline, attempt.clone()).await.map_err(|_| RedisFailure::TimedOut)?;
         let mut connection = connected.inspect_err(|_| self.discard(&attempt))?;
         let answered = timeout_at(deadline, commands.query_async(&mut connection)).await;
-        let answer = answered.map_err(|_| Failure::TimedOut).and_then(|answer| answer.map_err(Failure::from));
+        let answer = answered
+            .map_err(|_| RedisFailure::TimedOut)
+            .and_then(|answer| answer.map_err(RedisFailure::from));
         answer.inspect_err(|failure| {
             if failure.spoils_connection() {
                 self.discard(&attempt);
@@ -97,7 +99,7 @@ impl Link {
         })
     }
 
-    fn attempt(&self) -> Attempt {
+    fn attempt(&self) -> ConnectAttempt {
         let mut slot = self.slot();
         let start = || {
             // A new client reads a rotated password and renewed certificates.
@@ -105,29 +107,29 @@ impl Link {
             // Spawned, so that connecting continues after its callers time out.
             let task = tokio::spawn(connect(client));
             let joined =
-                task.map(|ended| ended.unwrap_or_else(|error| Err(Failure::Broken(error.to_string()))));
+                task.map(|ended| ended.unwrap_or_else(|error| Err(RedisFailure::Broken(error.to_string()))));
             joined.boxed().shared()
         };
         slot.get_or_insert_with(start).clone()
     }
 
     /// Makes the next call reconnect, unless `attempt` has already been replaced.
-    fn discard(&self, attempt: &Attempt) {
+    fn discard(&self, attempt: &ConnectAttempt) {
         let mut slot = self.slot();
         if slot.as_ref().is_some_and(|current| current.ptr_eq(attempt)) {
             *slot = None;
         }
     }
 
-    fn slot(&self) -> MutexGuard<'_, Option<Attempt>> {
+    fn slot(&self) -> MutexGuard<'_, Option<ConnectAttempt>> {
         self.attempt.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-async fn connect(client: Client) -> Result<MultiplexedConnection, Failure> {
+async fn connect(client: Client) -> Result<MultiplexedConnection, RedisFailure> {
     // Callers apply their own deadlines.
     let settings = AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
     let connected =
         timeout(CONNECT_LIMIT, client.get_multiplexed_async_connection_with_config(&settings)).await;
-    connected.map_err(|_| Failure::TimedOut)?.map_err(Failure::from)
+    connected.map_err(|_| RedisFailure::TimedOut)?.map_err(RedisFailure::from)
 }

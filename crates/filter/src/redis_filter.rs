@@ -13,9 +13,9 @@ use consign_core::operation::{Comparison, Operation};
 use consign_core::time::Monotonic;
 use redis::{FromRedisValue, Pipeline};
 
-use crate::circuit::{Circuit, Pass};
+use crate::circuit::{FilterCircuit, RequestPermit};
 use crate::key::key;
-use crate::link::{Failure, Link};
+use crate::link::{RedisFailure, RedisLink};
 use crate::options::{FilterError, FilterOptions};
 use crate::totals::{FilterTotals, Tally};
 
@@ -27,8 +27,8 @@ pub struct RedisFilter {
 
 struct SharedParts {
     options: FilterOptions,
-    link: Link,
-    circuit: Mutex<Circuit>,
+    link: RedisLink,
+    circuit: Mutex<FilterCircuit>,
     tally: Tally,
     /// The zero of the circuit breaker's clock.
     origin: Instant,
@@ -37,11 +37,11 @@ struct SharedParts {
 impl RedisFilter {
     /// Validates the options. The filter connects on first use, which must be inside a tokio runtime.
     pub fn new(options: FilterOptions) -> Result<Self, FilterError> {
-        let link = Link::new(options.clone())?;
+        let link = RedisLink::new(options.clone())?;
         let shared = SharedParts {
             options,
             link,
-            circuit: Mutex::new(Circuit::new()),
+            circuit: Mutex::new(FilterCircuit::new()),
             tally: Tally::default(),
             origin: Instant::now(),
         };
@@ -113,7 +113,7 @@ impl SharedParts {
             self.tally.count_skipped(operations);
             return None;
         };
-        let request = Request { shared: self, pass, ended: false };
+        let request = RunningRequest { shared: self, pass, ended: false };
         let deadline = tokio::time::Instant::now() + self.options.deadline;
         match self.link.exchange(commands, deadline).await {
             Ok(answer) => {
@@ -131,19 +131,19 @@ impl SharedParts {
         Monotonic::new(self.origin.elapsed())
     }
 
-    fn circuit(&self) -> MutexGuard<'_, Circuit> {
+    fn circuit(&self) -> MutexGuard<'_, FilterCircuit> {
         self.circuit.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// An in-flight request. Dropping it early reports the cancellation to the circuit breaker.
-struct Request<'a> {
+struct RunningRequest<'a> {
     shared: &'a SharedParts,
-    pass: Pass,
+    pass: RequestPermit,
     ended: bool,
 }
 
-impl Request<'_> {
+impl RunningRequest<'_> {
     fn record_success(mut self) {
         self.ended = true;
         if self.shared.circuit().record_success(self.pass) {
@@ -151,7 +151,7 @@ impl Request<'_> {
         }
     }
 
-    fn record_failure(mut self, failure: &Failure) {
+    fn record_failure(mut self, failure: &RedisFailure) {
         self.ended = true;
         self.shared.tally.count_failure();
         let opened = self.shared.circuit().record_failure(self.shared.now(), self.pass);
@@ -165,7 +165,7 @@ impl Request<'_> {
     }
 }
 
-impl Drop for Request<'_> {
+impl Drop for RunningRequest<'_> {
     fn drop(&mut self) {
         if !self.ended {
             self.shared.circuit().record_cancellation(self.pass);

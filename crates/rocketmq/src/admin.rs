@@ -33,12 +33,12 @@ pub use messages::Pulled;
 pub use stored::{StoredMessage, is_system_property};
 pub use topic::{Route, RouteQueues, TopicConfig};
 
-use crate::credentials::{Credentials, Login};
+use crate::credentials::{Credentials, LiveCredentials};
 use crate::options::TlsOptions;
 use crate::topic_kind::TopicKind;
 use broker::{ClusterInfo, RuntimeTable};
-use command::Command;
-use connection::{Connection, Security, Stream};
+use command::RemotingCommand;
+use connection::{AdminConnection, RemotingStream, Security};
 pub(crate) use topic::RouteData;
 use topic::TopicTable;
 
@@ -140,7 +140,7 @@ fn parse_address(value: &str) -> Result<String, AdminError> {
 pub struct Admin {
     options: AdminOptions,
     security: Arc<Security>,
-    login: Option<Arc<Login>>,
+    login: Option<Arc<LiveCredentials>>,
     /// Whether calls use the process's [`lookup`] timeout instead of `options.deadline`, and repeat an unanswered
     /// request if that is safe.
     pub(crate) makes_lookups: bool,
@@ -150,7 +150,7 @@ impl Admin {
     /// Creates a client without connecting.
     pub fn new(options: AdminOptions) -> Self {
         let security = Arc::new(Security::new(options.tls.clone()));
-        let login = options.credentials.as_ref().map(Login::new).map(Arc::new);
+        let login = options.credentials.as_ref().map(LiveCredentials::new).map(Arc::new);
         Self { options, security, login, makes_lookups: false }
     }
 
@@ -171,7 +171,7 @@ impl Admin {
 
     /// Returns all brokers of the configured cluster, including replicas.
     pub async fn brokers(&self) -> Result<Vec<Broker>, AdminError> {
-        let request = Command::request(request::GET_CLUSTER_INFO);
+        let request = RemotingCommand::request(request::GET_CLUSTER_INFO);
         let answer: ClusterInfo = self.query_name_server("for the list of brokers", request).await?;
         let wanted =
             |broker: &Broker| self.options.cluster.as_ref().is_none_or(|name| *name == broker.cluster);
@@ -194,7 +194,7 @@ impl Admin {
     }
 
     pub(crate) async fn route_data(&self, topic: &str) -> Result<Option<RouteData>, AdminError> {
-        let request = Command::request(request::GET_ROUTE_OF_TOPIC)
+        let request = RemotingCommand::request(request::GET_ROUTE_OF_TOPIC)
             .with("topic", topic)
             .with("acceptStandardJsonOnly", true);
         let result = self.query_name_server::<RouteData>("for the route of a topic", request).await;
@@ -203,11 +203,11 @@ impl Admin {
 
     /// Returns a topic's config on the broker at `address`, or `None` if the topic does not exist there.
     pub async fn topic(&self, address: &str, name: &str) -> Result<Option<TopicConfig>, AdminError> {
-        let request = Command::request(request::GET_TOPIC_CONFIG).with("topic", name);
+        let request = RemotingCommand::request(request::GET_TOPIC_CONFIG).with("topic", name);
         match self.call_json(address, "for a topic", request).await {
             // RocketMQ 4 can only list all topics.
             Err(error) if error.is_refusal(response::REQUEST_CODE_NOT_SUPPORTED) => {
-                let request = Command::request(request::GET_ALL_TOPIC_CONFIGS);
+                let request = RemotingCommand::request(request::GET_ALL_TOPIC_CONFIGS);
                 let mut all: TopicTable = self.call_json(address, "for its topics", request).await?;
                 Ok(all.topic_config_table.remove(name))
             }
@@ -217,7 +217,7 @@ impl Admin {
 
     /// Creates or updates a topic on the broker at `address`. Existing attributes are never removed.
     pub async fn put_topic(&self, address: &str, topic: &TopicConfig) -> Result<(), AdminError> {
-        let request = Command::request(request::UPDATE_AND_CREATE_TOPIC)
+        let request = RemotingCommand::request(request::UPDATE_AND_CREATE_TOPIC)
             .with("topic", topic.name.as_str())
             // RocketMQ's built-in template topic.
             .with("defaultTopic", "TBW102")
@@ -235,11 +235,11 @@ impl Admin {
     /// exist.
     pub async fn delete_topic(&self, name: &str) -> Result<(), AdminError> {
         for broker in self.masters().await? {
-            let request = Command::request(request::DELETE_TOPIC_IN_BROKER).with("topic", name);
+            let request = RemotingCommand::request(request::DELETE_TOPIC_IN_BROKER).with("topic", name);
             self.call(&broker.address, "to delete a topic", request).await?;
         }
         for server in &self.options.name_servers {
-            let request = Command::request(request::DELETE_TOPIC_IN_NAME_SERVER).with("topic", name);
+            let request = RemotingCommand::request(request::DELETE_TOPIC_IN_NAME_SERVER).with("topic", name);
             self.call(server, "to delete a topic", request).await?;
         }
         Ok(())
@@ -248,7 +248,7 @@ impl Admin {
     /// Returns the configuration of the broker at `address`.
     pub async fn settings(&self, address: &str) -> Result<BrokerSettings, AdminError> {
         const CALL: &str = "for its settings";
-        let answer = self.call(address, CALL, Command::request(request::GET_BROKER_CONFIG)).await?;
+        let answer = self.call(address, CALL, RemotingCommand::request(request::GET_BROKER_CONFIG)).await?;
         let text = std::str::from_utf8(&answer.body).map_err(|error| AdminError::Malformed {
             address: address.to_owned(),
             call: CALL,
@@ -259,7 +259,7 @@ impl Admin {
 
     /// Returns the version and disk usage of the broker at `address`.
     pub async fn runtime(&self, address: &str) -> Result<BrokerRuntime, AdminError> {
-        let request = Command::request(request::GET_BROKER_RUNTIME_INFO);
+        let request = RemotingCommand::request(request::GET_BROKER_RUNTIME_INFO);
         let table: RuntimeTable = self.call_json(address, "for its runtime status", request).await?;
         Ok(table.runtime())
     }
@@ -268,7 +268,7 @@ impl Admin {
     async fn query_name_server<T: DeserializeOwned>(
         &self,
         call: &'static str,
-        request: Command,
+        request: RemotingCommand,
     ) -> Result<T, AdminError> {
         let mut servers: Vec<_> = self.options.name_servers.iter().map(|it| self.connection(it)).collect();
         let (address, answer) = self.send_to_any(&mut servers, call, &request).await?;
@@ -279,27 +279,32 @@ impl Admin {
         &self,
         address: &str,
         call: &'static str,
-        request: Command,
+        request: RemotingCommand,
     ) -> Result<T, AdminError> {
         let answer = self.call(address, call, request).await?;
         parse_body(address, call, &answer)
     }
 
-    fn connection<'a>(&'a self, address: &'a str) -> Connection<'a> {
-        Connection::to(address, &self.security)
+    fn connection<'a>(&'a self, address: &'a str) -> AdminConnection<'a> {
+        AdminConnection::to(address, &self.security)
     }
 
     /// Sends a request and turns any response code other than success into an error.
-    async fn call(&self, address: &str, call: &'static str, request: Command) -> Result<Command, AdminError> {
+    async fn call(
+        &self,
+        address: &str,
+        call: &'static str,
+        request: RemotingCommand,
+    ) -> Result<RemotingCommand, AdminError> {
         self.call_over(&mut self.connection(address), call, request).await
     }
 
     async fn call_over(
         &self,
-        connection: &mut Connection<'_>,
+        connection: &mut AdminConnection<'_>,
         call: &'static str,
-        request: Command,
-    ) -> Result<Command, AdminError> {
+        request: RemotingCommand,
+    ) -> Result<RemotingCommand, AdminError> {
         let answer = self.send_over(connection, call, &request).await?;
         require_success(connection.address(), call, answer)
     }
@@ -308,17 +313,17 @@ impl Admin {
         &self,
         address: &str,
         call: &'static str,
-        request: &Command,
-    ) -> Result<Command, AdminError> {
+        request: &RemotingCommand,
+    ) -> Result<RemotingCommand, AdminError> {
         self.send_over(&mut self.connection(address), call, request).await
     }
 
     async fn send_over(
         &self,
-        connection: &mut Connection<'_>,
+        connection: &mut AdminConnection<'_>,
         call: &'static str,
-        request: &Command,
-    ) -> Result<Command, AdminError> {
+        request: &RemotingCommand,
+    ) -> Result<RemotingCommand, AdminError> {
         let (_, answer) = self.send_to_any(std::slice::from_mut(connection), call, request).await?;
         Ok(answer)
     }
@@ -327,10 +332,10 @@ impl Admin {
     /// several times, so that a silent one cannot use up the time of the others.
     async fn send_to_any<'a>(
         &self,
-        servers: &mut [Connection<'a>],
+        servers: &mut [AdminConnection<'a>],
         call: &'static str,
-        request: &Command,
-    ) -> Result<(&'a str, Command), AdminError> {
+        request: &RemotingCommand,
+    ) -> Result<(&'a str, RemotingCommand), AdminError> {
         let request = self.sign(request.clone());
         let is_repeatable = self.makes_lookups && !request::UNREPEATABLE.contains(&request.code);
 
@@ -367,15 +372,15 @@ impl Admin {
         &self,
         address: &str,
         call: &'static str,
-        request: Command,
-    ) -> Result<Box<dyn Stream>, AdminError> {
+        request: RemotingCommand,
+    ) -> Result<Box<dyn RemotingStream>, AdminError> {
         let mut connection = self.connection(address);
         self.call_over(&mut connection, call, request).await?;
         Ok(connection.into_stream().expect("a connection is open after a response"))
     }
 
     /// Signs a request if the client has credentials.
-    pub(crate) fn sign(&self, request: Command) -> Command {
+    pub(crate) fn sign(&self, request: RemotingCommand) -> RemotingCommand {
         match &self.login {
             Some(login) => request.signed(&login.current()),
             None => request,
@@ -383,11 +388,15 @@ impl Admin {
     }
 }
 
-fn require_success(address: &str, call: &'static str, answer: Command) -> Result<Command, AdminError> {
+fn require_success(
+    address: &str,
+    call: &'static str,
+    answer: RemotingCommand,
+) -> Result<RemotingCommand, AdminError> {
     if answer.code == response::SUCCESS { Ok(answer) } else { Err(rejection_error(address, call, &answer)) }
 }
 
-fn rejection_error(address: &str, call: &'static str, answer: &Command) -> AdminError {
+fn rejection_error(address: &str, call: &'static str, answer: &RemotingCommand) -> AdminError {
     let remark = answer.summary().to_owned();
     AdminError::Refused { address: address.to_owned(), call, code: answer.code, remark }
 }
@@ -404,7 +413,7 @@ fn missing_as_none<T>(result: Result<T, AdminError>, missing: i32) -> Result<Opt
 fn parse_body<T: DeserializeOwned>(
     address: &str,
     call: &'static str,
-    answer: &Command,
+    answer: &RemotingCommand,
 ) -> Result<T, AdminError> {
     fastjson::parse(&answer.body).map_err(|reason| AdminError::Malformed {
         address: address.to_owned(),
@@ -416,7 +425,7 @@ fn parse_body<T: DeserializeOwned>(
 fn read_number_field(
     address: &str,
     call: &'static str,
-    answer: &Command,
+    answer: &RemotingCommand,
     field: &str,
 ) -> Result<u64, AdminError> {
     let value = answer.fields.get(field).map(String::as_str);

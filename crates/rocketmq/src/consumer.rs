@@ -2,8 +2,8 @@
 //!
 //! Each call of [`Consumer::receive`] long-polls one topic on one broker, and successive calls take turns among
 //! them. The broker hides a delivered message for its *invisible duration*, and redelivers it unless it is
-//! acknowledged by then. `settle` has the calls for that. The `Session` finds each topic's brokers and proxies (its
-//! *route*), and keeps the client registered with those proxies.
+//! acknowledged by then. `settle` has the calls for that. The `ClientSession` finds each topic's brokers and
+//! proxies (its *route*), and keeps the client registered with those proxies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -21,14 +21,14 @@ use crate::generated::messages::{
     self, ClientType, FilterExpression, FilterType, MessageQueue, ReceiveMessageRequest, SubscriptionEntry,
 };
 use crate::group_settings::GroupSettings;
-use crate::identity::{Identity, resource};
+use crate::identity::{ClientIdentity, resource};
 use crate::message::duration;
 use crate::options::Options;
 use crate::readiness::Readiness;
-use crate::route::{Broker, TopicRoute};
-use crate::session::{Role, Session, lock};
+use crate::route::{RoutedBroker, TopicRoute};
+use crate::session::{ClientRole, ClientSession, lock};
 use crate::status::check;
-use crate::transport::{Link, Messages};
+use crate::transport::{Messages, ProxyLink};
 
 mod received;
 mod settle;
@@ -82,7 +82,7 @@ pub struct Consumer {
 }
 
 struct Inner {
-    session: Session,
+    session: ClientSession,
     group: messages::Resource,
     subscriptions: Vec<Subscription>,
     /// Counts the polls, to choose their targets round-robin.
@@ -93,7 +93,7 @@ struct Inner {
 
 /// What one poll reads: a subscribed topic on one broker.
 enum PollTarget {
-    Broker(Subscription, Broker),
+    Broker(Subscription, RoutedBroker),
     /// The topic has no route yet.
     Unrouted(Subscription),
 }
@@ -112,7 +112,7 @@ impl Consumer {
             return Err(StartError::Invalid(format!("group {group} subscribes to the same topic twice")));
         }
 
-        let identity = Arc::new(Identity::new(options)?);
+        let identity = Arc::new(ClientIdentity::new(options)?);
         let group = resource(group);
         let entries = subscriptions.iter().map(|subscription| SubscriptionEntry {
             topic: Some(resource(&subscription.topic)),
@@ -123,7 +123,7 @@ impl Consumer {
             subscriptions: entries.collect(),
             ..messages::Subscription::default()
         };
-        let role = Role {
+        let role = ClientRole {
             client_type: ClientType::SimpleConsumer,
             pub_sub: PubSub::Subscription(subscription),
             group: Some(group.clone()),
@@ -131,7 +131,7 @@ impl Consumer {
             orphans: None,
         };
 
-        let session = Session::start(options, identity, role).await?;
+        let session = ClientSession::start(options, identity, role).await?;
         let turn = AtomicUsize::new(0);
         let lost_attempts = Mutex::default();
         Ok(Self { inner: Arc::new(Inner { session, group, subscriptions, turn, lost_attempts }) })
@@ -227,7 +227,7 @@ impl Consumer {
             }
         };
 
-        let attempt = Attempt::begin(&self.inner, &subscription.topic, &broker.name)?;
+        let attempt = ReceiveAttempt::begin(&self.inner, &subscription.topic, &broker.name)?;
         let request = ReceiveMessageRequest {
             group: Some(self.inner.group.clone()),
             message_queue: Some(MessageQueue {
@@ -294,8 +294,8 @@ impl Inner {
 /// fails.
 async fn read_messages(
     mut messages: Messages,
-    link: &Arc<Link>,
-    broker: &Broker,
+    link: &Arc<ProxyLink>,
+    broker: &RoutedBroker,
 ) -> Result<Vec<Received>, CallError> {
     let mut received = Vec::new();
     let mut status = None;
@@ -330,7 +330,7 @@ async fn read_messages(
 
 /// The id of one receive attempt. If the response is lost, the next poll of that topic and broker reuses the
 /// id. For an ordered group, the broker then recognizes the retry and returns the same messages immediately.
-struct Attempt<'a> {
+struct ReceiveAttempt<'a> {
     inner: &'a Inner,
     target: (String, String),
     id: String,
@@ -338,7 +338,7 @@ struct Attempt<'a> {
     lost: bool,
 }
 
-impl<'a> Attempt<'a> {
+impl<'a> ReceiveAttempt<'a> {
     fn begin(inner: &'a Inner, topic: &str, broker: &str) -> Result<Self, CallError> {
         let target = (topic.to_owned(), broker.to_owned());
         let repeated = lock(&inner.lost_attempts).get_mut(&target).and_then(Vec::pop);
@@ -358,7 +358,7 @@ impl<'a> Attempt<'a> {
     }
 }
 
-impl Drop for Attempt<'_> {
+impl Drop for ReceiveAttempt<'_> {
     fn drop(&mut self) {
         if self.lost {
             let target = std::mem::take(&mut self.target);

@@ -21,12 +21,12 @@ impl fmt::Debug for Credentials {
 
 /// The credentials of a running client, whose secret key may follow a file.
 #[derive(Debug)]
-pub(crate) struct Login {
+pub(crate) struct LiveCredentials {
     access_key: String,
     secret_key: Password,
 }
 
-impl Login {
+impl LiveCredentials {
     pub(crate) fn new(credentials: &Credentials) -> Self {
         Self {
             access_key: credentials.access_key.clone(),

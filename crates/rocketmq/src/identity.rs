@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use tonic::Request;
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 
-use crate::credentials::{Credentials, Login};
+use crate::credentials::{Credentials, LiveCredentials};
 use crate::error::StartError;
 use crate::generated::messages::{Language, Resource, Ua};
 use crate::options::Options;
@@ -18,13 +18,13 @@ const CLIENT_VERSION: &str = "5.1.0";
 /// Must be a member of the proxy's language enum, or the termination call fails.
 const LANGUAGE: &str = "RUST";
 
-pub(crate) struct Identity {
+pub(crate) struct ClientIdentity {
     client_id: String,
-    login: Option<Login>,
+    login: Option<LiveCredentials>,
     fixed: MetadataMap,
 }
 
-impl Identity {
+impl ClientIdentity {
     /// Creates an identity with a unique client id, by which proxies track settings and the telemetry stream.
     pub(crate) fn new(options: &Options) -> Result<Self, StartError> {
         let mut random = [0; 8];
@@ -46,7 +46,7 @@ impl Identity {
         if let Some(credentials) = &options.credentials {
             text("access key", &credentials.access_key)?;
         }
-        Ok(Self { client_id, login: options.credentials.as_ref().map(Login::new), fixed })
+        Ok(Self { client_id, login: options.credentials.as_ref().map(LiveCredentials::new), fixed })
     }
 
     pub(crate) fn client_id(&self) -> &str {
@@ -147,6 +147,6 @@ mod tests {
         let credentials = Credentials { access_key: "a\nb".to_owned(), secret_key: "s".to_owned() };
         let options = Options { credentials: Some(credentials), ..Options::default() };
 
-        assert!(matches!(Identity::new(&options), Err(StartError::Invalid(_))));
+        assert!(matches!(ClientIdentity::new(&options), Err(StartError::Invalid(_))));
     }
 }

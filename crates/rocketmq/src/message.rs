@@ -10,7 +10,7 @@ use bytes::Bytes;
 use prost_types::Timestamp;
 
 use crate::generated::messages::{self, Encoding, MessageType, SystemProperties};
-use crate::identity::{Identity, resource, since_1970};
+use crate::identity::{ClientIdentity, resource, since_1970};
 
 /// The type of an outgoing message. A message group, a delivery time and a transaction are mutually exclusive
 /// (`TopicMessageType.parseFromMessageProperty` in apache/rocketmq).
@@ -58,18 +58,18 @@ pub struct Message {
 
 /// Whether a message is sent as an ordinary one, or as the half message of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub(crate) enum MessageForm {
     Whole,
     Half,
 }
 
 impl Message {
-    pub(crate) fn into_wire(self, identity: &Identity, stage: Stage) -> messages::Message {
+    pub(crate) fn into_wire(self, identity: &ClientIdentity, stage: MessageForm) -> messages::Message {
         let (message_type, group, deliver_at) = match (stage, self.kind) {
-            (Stage::Half, _) => (MessageType::Transaction, None, None),
-            (Stage::Whole, Kind::Normal) => (MessageType::Normal, None, None),
-            (Stage::Whole, Kind::Fifo { group }) => (MessageType::Fifo, Some(group), None),
-            (Stage::Whole, Kind::Delay { deliver_at }) => (MessageType::Delay, None, Some(deliver_at)),
+            (MessageForm::Half, _) => (MessageType::Transaction, None, None),
+            (MessageForm::Whole, Kind::Normal) => (MessageType::Normal, None, None),
+            (MessageForm::Whole, Kind::Fifo { group }) => (MessageType::Fifo, Some(group), None),
+            (MessageForm::Whole, Kind::Delay { deliver_at }) => (MessageType::Delay, None, Some(deliver_at)),
         };
 
         let born = self.born_at.map_or_else(since_1970, since_epoch);
@@ -86,7 +86,7 @@ impl Message {
             trace_context: self.trace_context,
             orphaned_transaction_recovery_duration: self
                 .check_after
-                .filter(|_| stage == Stage::Half)
+                .filter(|_| stage == MessageForm::Half)
                 .map(duration),
             ..SystemProperties::default()
         };

@@ -1,6 +1,6 @@
 //! Sends messages over the gRPC protocol of RocketMQ 5, through the *proxies* in front of the brokers.
 //!
-//! A send gets the topic's brokers and proxies (its *route*) from the `Session`, and uses the first proxy that it
+//! A send gets the topic's brokers and proxies (its *route*) from the `ClientSession`, and uses the first proxy that it
 //! can reach. If the route seems outdated, the send evicts it from the cache.
 //!
 //! `transaction` adds *half messages*, which stay hidden until they are committed. The broker asks for the result
@@ -18,14 +18,14 @@ use crate::generated::messages::settings::PubSub;
 use crate::generated::messages::{
     ClientType, Publishing, SendMessageRequest, SendMessageResponse, SendResultEntry,
 };
-use crate::identity::{Identity, resource};
-use crate::message::{Kind, Message, Stage};
+use crate::identity::{ClientIdentity, resource};
+use crate::message::{Kind, Message, MessageForm};
 use crate::options::{Address, Options};
 use crate::readiness::Readiness;
 use crate::route::TopicRoute;
-use crate::session::{Recovered, Role, Session};
+use crate::session::{ClientRole, ClientSession, Recovered};
 use crate::status::check;
-use crate::transport::Link;
+use crate::transport::ProxyLink;
 
 mod transaction;
 
@@ -55,7 +55,7 @@ pub struct Receipt {
 /// If a proxy is unreachable, the producer tries another. A request that may have been sent is never retried.
 #[derive(Clone)]
 pub struct Producer {
-    session: Arc<Session>,
+    session: Arc<ClientSession>,
     orphans: Arc<Mutex<mpsc::Receiver<Recovered>>>,
 }
 
@@ -69,7 +69,7 @@ impl Producer {
         options: &Options,
         topics: impl IntoIterator<Item = String>,
     ) -> Result<Self, StartError> {
-        let identity = Arc::new(Identity::new(options)?);
+        let identity = Arc::new(ClientIdentity::new(options)?);
         let topics: BTreeSet<String> = topics.into_iter().collect();
         let publishing = Publishing {
             topics: topics.iter().map(|topic| resource(topic)).collect(),
@@ -77,14 +77,14 @@ impl Producer {
             validate_message_type: true,
         };
         let (orphans, recovered) = mpsc::channel(ORPHANS_MAX);
-        let role = Role {
+        let role = ClientRole {
             client_type: ClientType::Producer,
             pub_sub: PubSub::Publishing(publishing),
             group: None,
             topics: topics.into_iter().collect(),
             orphans: Some(orphans),
         };
-        let session = Session::start(options, identity, role).await?;
+        let session = ClientSession::start(options, identity, role).await?;
         Ok(Self { session: Arc::new(session), orphans: Arc::new(Mutex::new(recovered)) })
     }
 
@@ -107,7 +107,7 @@ impl Producer {
     /// Sends one message. If the future is dropped, the message may or may not have been sent.
     pub async fn send(&self, message: Message, deadline: Instant) -> Result<Receipt, CallError> {
         let message_id = message.message_id.clone();
-        let (entry, link) = self.send_one(message, Stage::Whole, deadline).await?;
+        let (entry, link) = self.send_one(message, MessageForm::Whole, deadline).await?;
         check(entry.status.as_ref())?;
         Ok(build_receipt(message_id, &entry, &link))
     }
@@ -134,7 +134,7 @@ impl Producer {
         let identity = &self.session.shared().identity;
         let ids: Vec<String> = messages.iter().map(|message| message.message_id.clone()).collect();
         let messages =
-            messages.into_iter().map(|message| message.into_wire(identity, Stage::Whole)).collect();
+            messages.into_iter().map(|message| message.into_wire(identity, MessageForm::Whole)).collect();
         let (entries, link) =
             match self.request(&topic, None, SendMessageRequest { messages }, deadline).await {
                 Ok(answer) => answer,
@@ -162,9 +162,9 @@ impl Producer {
     async fn send_one(
         &self,
         message: Message,
-        stage: Stage,
+        stage: MessageForm,
         deadline: Instant,
-    ) -> Result<(SendResultEntry, Arc<Link>), CallError> {
+    ) -> Result<(SendResultEntry, Arc<ProxyLink>), CallError> {
         let topic = message.topic.clone();
         let group = match &message.kind {
             Kind::Fifo { group } => Some(group.clone()),
@@ -190,7 +190,7 @@ impl Producer {
         group: Option<&str>,
         request: SendMessageRequest,
         deadline: Instant,
-    ) -> Result<(Vec<SendResultEntry>, Arc<Link>), CallError> {
+    ) -> Result<(Vec<SendResultEntry>, Arc<ProxyLink>), CallError> {
         let shared = self.session.shared();
         let route = shared.route(topic, deadline).await?;
         let addresses = route.writable_for(group);
@@ -236,7 +236,7 @@ fn take_entries(response: SendMessageResponse) -> Result<Vec<SendResultEntry>, C
 }
 
 /// Builds a receipt with the caller's message id, because a batch's entry carries a different id.
-fn build_receipt(message_id: String, entry: &SendResultEntry, link: &Link) -> Receipt {
+fn build_receipt(message_id: String, entry: &SendResultEntry, link: &ProxyLink) -> Receipt {
     Receipt {
         message_id,
         offset: entry.offset,

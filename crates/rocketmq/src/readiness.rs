@@ -1,7 +1,7 @@
 //! Tracks whether a client is registered with a proxy.
 //!
 //! A gRPC client is *registered* once the proxy has accepted its settings, and for as long as the *telemetry
-//! stream* that carried them stays open. The session's background tasks record each change in [`Proxies`].
+//! stream* that carried them stays open. The session's background tasks record each change in [`ProxyRegistrations`].
 //! Consumers poll only the proxies with which they are registered, and callers watch the overall [`Readiness`].
 
 use std::collections::BTreeMap;
@@ -28,13 +28,13 @@ pub enum Readiness {
 
 /// The client's registration with each proxy, and the overall readiness that follows from them.
 #[derive(Default)]
-pub(crate) struct Proxies {
+pub(crate) struct ProxyRegistrations {
     /// `Ok` if the proxy has accepted the client's settings, or else the reason why it is not connected.
     proxies: watch::Sender<BTreeMap<Address, Result<(), String>>>,
     readiness: watch::Sender<Readiness>,
 }
 
-impl Proxies {
+impl ProxyRegistrations {
     pub(crate) fn subscribe(&self) -> watch::Receiver<Readiness> {
         self.readiness.subscribe()
     }

@@ -1,6 +1,6 @@
 //! Topic routes: the brokers that hold a topic and the proxies that reach them.
 //!
-//! A gRPC client never connects to a broker itself. Its session caches a [`Route`] for each topic, from which a
+//! A gRPC client never connects to a broker itself. Its session caches a [`ProxyRoute`] for each topic, from which a
 //! producer or consumer chooses the proxy for a call. A *message group* is the key within which a FIFO topic keeps
 //! the order.
 
@@ -26,22 +26,22 @@ pub struct TopicRoute {
 
 /// The brokers of a topic and the proxies in front of each.
 #[derive(Debug)]
-pub(crate) struct Route {
-    writable: Vec<Broker>,
-    readable: Vec<Broker>,
+pub(crate) struct ProxyRoute {
+    writable: Vec<RoutedBroker>,
+    readable: Vec<RoutedBroker>,
     accepts: Vec<TopicKind>,
     /// Counts the sends, to choose their brokers round-robin.
     turn: AtomicUsize,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Broker {
+pub(crate) struct RoutedBroker {
     pub(crate) name: String,
     /// In the order reported by the proxy.
     pub(crate) addresses: Vec<Address>,
 }
 
-impl Route {
+impl ProxyRoute {
     pub(crate) fn new(response: QueryRouteResponse) -> Self {
         let mut writable = Vec::new();
         let mut readable = Vec::new();
@@ -90,7 +90,7 @@ impl Route {
         brokers.flat_map(|broker| broker.addresses.iter().cloned()).collect()
     }
 
-    pub(crate) fn readable(&self) -> &[Broker] {
+    pub(crate) fn readable(&self) -> &[RoutedBroker] {
         &self.readable
     }
 
@@ -117,7 +117,7 @@ impl Route {
     }
 
     pub(crate) fn summary(&self) -> TopicRoute {
-        let names = |brokers: &[Broker]| brokers.iter().map(|broker| broker.name.clone()).collect();
+        let names = |brokers: &[RoutedBroker]| brokers.iter().map(|broker| broker.name.clone()).collect();
         TopicRoute {
             accepts: self.accepts.clone(),
             writable: names(&self.writable),
@@ -127,13 +127,13 @@ impl Route {
 }
 
 /// Converts a broker of the response. Returns `None` if it has no valid proxy address.
-fn broker(broker: messages::Broker) -> Option<Broker> {
+fn broker(broker: messages::Broker) -> Option<RoutedBroker> {
     let addresses = broker.endpoints.into_iter().flat_map(|endpoints| endpoints.addresses);
     let addresses: Vec<Address> = addresses
         .filter_map(|address| Some(Address::new(address.host, u16::try_from(address.port).ok()?)))
         .filter(|address| !address.host.is_empty() && address.port > 0)
         .collect();
-    (!addresses.is_empty()).then_some(Broker { name: broker.name, addresses })
+    (!addresses.is_empty()).then_some(RoutedBroker { name: broker.name, addresses })
 }
 
 fn topic_kind(kind: i32) -> TopicKind {

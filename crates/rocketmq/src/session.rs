@@ -2,7 +2,7 @@
 //!
 //! A client asks its *access points*, the configured addresses, for each topic's *route*, which lists the
 //! topic's brokers and the proxies in front of them. It then registers with each of those proxies, through a
-//! telemetry stream and heartbeats. A `Link` is the connection to one proxy.
+//! telemetry stream and heartbeats. A `ProxyLink` is the connection to one proxy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,12 +17,12 @@ use crate::generated::messages::{
     self, AddressScheme, Endpoints, NotifyClientTerminationRequest, QueryRouteRequest,
 };
 use crate::group_settings::GroupSettings;
-use crate::identity::{Identity, resource};
+use crate::identity::{ClientIdentity, resource};
 use crate::options::{Address, Options};
-use crate::readiness::{Proxies, Readiness};
-use crate::route::Route;
+use crate::readiness::{ProxyRegistrations, Readiness};
+use crate::route::ProxyRoute;
 use crate::status::check;
-use crate::transport::{Dialer, Link};
+use crate::transport::{Dialer, ProxyLink};
 
 mod telemetry;
 
@@ -40,7 +40,7 @@ const FAILURE_TTL: Duration = Duration::from_millis(250);
 type RouteLookup = Arc<tokio::sync::Mutex<Option<(Instant, CallError)>>>;
 
 /// The producer- or consumer-specific part of a session.
-pub(crate) struct Role {
+pub(crate) struct ClientRole {
     pub(crate) client_type: messages::ClientType,
     /// The topics or subscriptions that the client announces to each proxy.
     pub(crate) pub_sub: messages::settings::PubSub,
@@ -53,31 +53,31 @@ pub(crate) struct Role {
 }
 
 /// A running client. Dropping it stops its tasks.
-pub(crate) struct Session {
-    shared: Arc<Shared>,
+pub(crate) struct ClientSession {
+    shared: Arc<SharedSession>,
     tasks: Mutex<JoinSet<()>>,
 }
 
 /// The state that the client's calls and its background tasks both use.
-pub(crate) struct Shared {
+pub(crate) struct SharedSession {
     pub(crate) options: Options,
-    pub(crate) identity: Arc<Identity>,
+    pub(crate) identity: Arc<ClientIdentity>,
     dialer: Dialer,
-    pub(crate) role: Role,
-    links: Mutex<BTreeMap<Address, Arc<Link>>>,
-    routes: Mutex<BTreeMap<String, Arc<Route>>>,
+    pub(crate) role: ClientRole,
+    links: Mutex<BTreeMap<Address, Arc<ProxyLink>>>,
+    routes: Mutex<BTreeMap<String, Arc<ProxyRoute>>>,
     lookups: Mutex<BTreeMap<String, RouteLookup>>,
-    pub(crate) proxies: Proxies,
+    pub(crate) proxies: ProxyRegistrations,
     /// The group settings last reported by a proxy.
     pub(crate) group_settings: watch::Sender<Option<GroupSettings>>,
 }
 
-impl Session {
+impl ClientSession {
     /// Starts the tasks; does not wait for a connection.
     pub(crate) async fn start(
         options: &Options,
-        identity: Arc<Identity>,
-        role: Role,
+        identity: Arc<ClientIdentity>,
+        role: ClientRole,
     ) -> Result<Self, StartError> {
         if options.addresses.is_empty() {
             return Err(StartError::Invalid("no proxy address is configured: add at least one".to_owned()));
@@ -86,7 +86,7 @@ impl Session {
             return Err(StartError::Invalid("a consumer must subscribe to at least one topic".to_owned()));
         }
         let dialer = Dialer::new(options).await?;
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SharedSession {
             options: options.clone(),
             identity,
             dialer,
@@ -94,7 +94,7 @@ impl Session {
             links: Mutex::default(),
             routes: Mutex::default(),
             lookups: Mutex::default(),
-            proxies: Proxies::default(),
+            proxies: ProxyRegistrations::default(),
             group_settings: watch::Sender::new(None),
         });
         let mut tasks = JoinSet::new();
@@ -102,7 +102,7 @@ impl Session {
         Ok(Self { shared, tasks: Mutex::new(tasks) })
     }
 
-    pub(crate) fn shared(&self) -> &Arc<Shared> {
+    pub(crate) fn shared(&self) -> &Arc<SharedSession> {
         &self.shared
     }
 
@@ -129,11 +129,11 @@ fn is_active(lookup: &RouteLookup) -> bool {
     failure.as_ref().is_some_and(|(at, _)| at.elapsed() < FAILURE_TTL)
 }
 
-impl Shared {
-    pub(crate) fn link(&self, address: &Address) -> Arc<Link> {
+impl SharedSession {
+    pub(crate) fn link(&self, address: &Address) -> Arc<ProxyLink> {
         let mut links = lock(&self.links);
         let link = links.entry(address.clone()).or_insert_with(|| {
-            Arc::new(Link::new(address.clone(), self.dialer.clone(), self.identity.clone()))
+            Arc::new(ProxyLink::new(address.clone(), self.dialer.clone(), self.identity.clone()))
         });
         link.clone()
     }
@@ -146,19 +146,19 @@ impl Shared {
     }
 
     /// Returns the links to these proxies, connected ones first.
-    pub(crate) fn links(&self, addresses: &[Address]) -> Vec<Arc<Link>> {
+    pub(crate) fn links(&self, addresses: &[Address]) -> Vec<Arc<ProxyLink>> {
         let mut links: Vec<_> = addresses.iter().map(|address| self.link(address)).collect();
         links.sort_by_key(|link| !link.is_connected());
         links
     }
 
-    pub(crate) fn known_route(&self, topic: &str) -> Option<Arc<Route>> {
+    pub(crate) fn known_route(&self, topic: &str) -> Option<Arc<ProxyRoute>> {
         lock(&self.routes).get(topic).cloned()
     }
 
     /// Returns a topic's cached route, or looks it up. Concurrent callers share one lookup, and a failure is
     /// cached briefly.
-    pub(crate) async fn route(&self, topic: &str, deadline: Instant) -> Result<Arc<Route>, CallError> {
+    pub(crate) async fn route(&self, topic: &str, deadline: Instant) -> Result<Arc<ProxyRoute>, CallError> {
         if let Some(route) = self.known_route(topic) {
             return Ok(route);
         }
@@ -187,7 +187,7 @@ impl Shared {
     }
 
     /// Queries the access points in order and uses the first response, even if it is an error.
-    async fn query_route(&self, topic: &str, deadline: Instant) -> Result<Arc<Route>, CallError> {
+    async fn query_route(&self, topic: &str, deadline: Instant) -> Result<Arc<ProxyRoute>, CallError> {
         let mut failure = None;
         for link in self.links(&self.options.addresses) {
             let request =
@@ -196,7 +196,7 @@ impl Shared {
             match link.call(request, deadline).await {
                 Ok(response) => {
                     check(response.status.as_ref())?;
-                    let mut route = Route::new(response);
+                    let mut route = ProxyRoute::new(response);
                     if self.options.access_points_only {
                         route.replace_proxies(&self.options.addresses);
                     }
@@ -236,7 +236,7 @@ impl Shared {
 }
 
 /// Refreshes routes, and runs the telemetry and heartbeat tasks for each proxy in them.
-async fn keep_routes(shared: Arc<Shared>) {
+async fn keep_routes(shared: Arc<SharedSession>) {
     let mut registrations: BTreeMap<Address, AbortHandle> = BTreeMap::new();
     let mut tasks = JoinSet::new();
     let mut ticks = interval(ROUTES_MISSING_EVERY);
@@ -302,15 +302,15 @@ mod tests {
         const SOON: Duration = Duration::from_secs(5);
         let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let options: Options = format!("rocketmq://{closed}").parse().unwrap();
-        let role = Role {
+        let role = ClientRole {
             client_type: messages::ClientType::Producer,
             pub_sub: messages::settings::PubSub::Publishing(messages::Publishing::default()),
             group: None,
             topics: Vec::new(),
             orphans: None,
         };
-        let identity = Arc::new(Identity::new(&options).unwrap());
-        let session = Session::start(&options, identity, role).await.unwrap();
+        let identity = Arc::new(ClientIdentity::new(&options).unwrap());
+        let session = ClientSession::start(&options, identity, role).await.unwrap();
         let shared = session.shared();
         for number in 0..20 {
             assert!(shared.route(&format!("made-up-{number}"), Instant::now() + SOON).await.is_err());

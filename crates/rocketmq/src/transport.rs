@@ -9,5 +9,5 @@ mod link;
 mod stub;
 
 pub(crate) use dial::Dialer;
-pub(crate) use link::{Link, Messages};
+pub(crate) use link::{Messages, ProxyLink};
 pub(crate) use stub::Unary;

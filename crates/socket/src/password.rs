@@ -72,10 +72,10 @@ pub struct Password {
     file: Option<PathBuf>,
     /// The generator's name in [`GENERATORS`].
     generator: Option<String>,
-    latest: Mutex<Latest>,
+    latest: Mutex<CachedPassword>,
 }
 
-struct Latest {
+struct CachedPassword {
     password: String,
     read_at: Option<Instant>,
 }
@@ -85,7 +85,7 @@ impl Password {
     /// [`from_generator`].
     pub fn new(option: &str) -> Self {
         if let Some(name) = option.strip_prefix("\0\0") {
-            let latest = Mutex::new(Latest { password: String::new(), read_at: None });
+            let latest = Mutex::new(CachedPassword { password: String::new(), read_at: None });
             return Self { file: None, generator: Some(name.to_owned()), latest };
         }
         let encoded = option.strip_prefix('\0').and_then(|rest| rest.split_once('\0'));
@@ -93,7 +93,7 @@ impl Password {
         Self {
             file: encoded.map(|(path, _)| path.into()),
             generator: None,
-            latest: Mutex::new(Latest { password, read_at: None }),
+            latest: Mutex::new(CachedPassword { password, read_at: None }),
         }
     }
 

@@ -20,8 +20,8 @@ fn registered(ids: &[&str]) -> Confirms<usize> {
     confirms
 }
 
-fn returned() -> Settled {
-    Settled::Returned { code: 312, text: "NO_ROUTE".to_owned() }
+fn returned() -> ConfirmResult {
+    ConfirmResult::Returned { code: 312, text: "NO_ROUTE".to_owned() }
 }
 
 #[test]
@@ -33,7 +33,10 @@ fn tag_zero_means_all_only_with_multiple() {
     );
     let mut settled = Vec::new();
     confirms.on_ack(0, true, |waiter, verdict| settled.push((waiter, verdict))).unwrap();
-    assert_eq!(settled, [(0, Settled::Acked { tag: tag(1) }), (1, Settled::Acked { tag: tag(2) })]);
+    assert_eq!(
+        settled,
+        [(0, ConfirmResult::Acked { tag: tag(1) }), (1, ConfirmResult::Acked { tag: tag(2) })]
+    );
     confirms.on_ack(0, true, |_, _| panic!("nothing is outstanding")).unwrap();
 }
 
@@ -62,7 +65,7 @@ fn return_marks_every_publish_with_its_message_id() {
     confirms.on_return("a", 312, "NO_ROUTE").unwrap();
     let mut settled = Vec::new();
     confirms.on_ack(3, true, |waiter, verdict| settled.push((waiter, verdict))).unwrap();
-    assert_eq!(settled, [(0, returned()), (1, Settled::Acked { tag: tag(2) }), (2, returned())]);
+    assert_eq!(settled, [(0, returned()), (1, ConfirmResult::Acked { tag: tag(2) }), (2, returned())]);
 }
 
 #[test]
@@ -75,7 +78,7 @@ fn timed_out_publish_takes_its_late_confirm_and_return() {
     assert_eq!(confirms.in_flight(), 1);
     let mut settled = Vec::new();
     confirms.on_ack(2, false, |waiter, verdict| settled.push((waiter, verdict))).unwrap();
-    assert_eq!(settled, [(1, Settled::Acked { tag: tag(2) })]);
+    assert_eq!(settled, [(1, ConfirmResult::Acked { tag: tag(2) })]);
     assert_eq!(confirms.tombstones, 0);
 }
 
@@ -132,7 +135,7 @@ struct Oracle {
     tainted: BTreeSet<u64>,
     timed_out: BTreeSet<u64>,
     nacked: BTreeSet<u64>,
-    verdicts: BTreeMap<u64, Settled>,
+    verdicts: BTreeMap<u64, ConfirmResult>,
 }
 
 impl Oracle {
@@ -238,17 +241,17 @@ impl Oracle {
         for (tag, verdict) in &self.verdicts {
             let expected_ack = !self.tainted.contains(tag) && !self.nacked.contains(tag);
             match verdict {
-                Settled::Acked { tag: acked } => {
+                ConfirmResult::Acked { tag: acked } => {
                     assert_eq!(acked.get(), *tag);
                     assert!(!self.returned.contains(tag), "returned tag {tag} was acked");
                     assert!(expected_ack, "tag {tag} was acked");
                 }
-                Settled::Returned { code, .. } => {
+                ConfirmResult::Returned { code, .. } => {
                     assert_eq!(*code, 312);
                     assert!(self.tainted.contains(tag), "tag {tag} shares its id with no return");
                     assert!(!self.nacked.contains(tag));
                 }
-                Settled::Nacked => assert!(self.nacked.contains(tag), "tag {tag} was not nacked"),
+                ConfirmResult::Nacked => assert!(self.nacked.contains(tag), "tag {tag} was not nacked"),
             }
         }
     }

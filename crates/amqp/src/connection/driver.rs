@@ -1,6 +1,6 @@
 //! The connection's task, which is the only owner of the socket.
 //!
-//! The [`Session`] holds the protocol state and does no I/O. This task passes it the commands of the *handles* (the
+//! The [`AmqpSession`] holds the protocol state and does no I/O. This task passes it the commands of the *handles* (the
 //! connection's channels, publishers and consumers), the received frames and the time, and writes its output.
 
 use std::io::{self, IoSlice};
@@ -13,9 +13,9 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
 
-use crate::command::Command;
+use crate::command::ConnectionCommand;
 use crate::frame::decode;
-use crate::session::Session;
+use crate::session::AmqpSession;
 
 /// Maximum number of commands received at once, so that many publishes share one write.
 const COMMANDS_PER_POLL: usize = 256;
@@ -36,11 +36,11 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 const IDLE: Duration = Duration::from_hours(24);
 
 /// Moves bytes and commands between the socket, the handles and the session.
-pub(super) struct Driver<S> {
+pub(super) struct SocketDriver<S> {
     stream: S,
-    session: Session,
-    commands: mpsc::UnboundedReceiver<Command>,
-    batch: Vec<Command>,
+    session: AmqpSession,
+    commands: mpsc::UnboundedReceiver<ConnectionCommand>,
+    batch: Vec<ConnectionCommand>,
     buffer: BytesMut,
     sleep: Pin<Box<Sleep>>,
     /// Whether the last write would have blocked.
@@ -51,11 +51,11 @@ pub(super) struct Driver<S> {
     handles_dropped: bool,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> SocketDriver<S> {
     pub(super) fn new(
         stream: S,
-        session: Session,
-        commands: mpsc::UnboundedReceiver<Command>,
+        session: AmqpSession,
+        commands: mpsc::UnboundedReceiver<ConnectionCommand>,
         buffer: BytesMut,
     ) -> Self {
         Self {

@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use crate::connection::ServerInfo;
 use crate::error::ConnectError;
 use crate::frame::{Fatal, FrameKind, decode};
-use crate::method::{self, Incoming};
+use crate::method::{self, ServerMethod};
 use crate::options::{ConnectOptions, FRAME_MIN};
 use crate::request::{self, PROTOCOL_HEADER, method_frame};
 use crate::table::{FieldTable, FieldValue};
@@ -56,7 +56,7 @@ pub(super) struct Agreed {
 
 /// The progress of the handshake, which determines how a disconnect is reported.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum HandshakeStage {
     Greeting,
     Authenticating,
     OpeningVirtualHost,
@@ -67,7 +67,7 @@ struct Handshake<'a, S> {
     options: &'a ConnectOptions,
     buffer: BytesMut,
     frame_max: usize,
-    stage: Stage,
+    stage: HandshakeStage,
 }
 
 pub(super) async fn perform<S>(stream: &mut S, options: &ConnectOptions) -> Result<Agreed, ConnectError>
@@ -75,26 +75,26 @@ where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let buffer = BytesMut::with_capacity(8192);
-    let stage = Stage::Greeting;
+    let stage = HandshakeStage::Greeting;
     let mut handshake = Handshake { stream, options, buffer, frame_max: INITIAL_FRAME_MAX, stage };
 
     handshake.write(PROTOCOL_HEADER).await?;
     let (server, mechanisms) = match handshake.read().await? {
-        Incoming::Start { server, mechanisms } => (server, mechanisms),
+        ServerMethod::Start { server, mechanisms } => (server, mechanisms),
         other => return Err(unexpected_method(&other)),
     };
 
     let start_ok = handshake.start_ok(&mechanisms)?;
-    handshake.stage = Stage::Authenticating;
+    handshake.stage = HandshakeStage::Authenticating;
     handshake.write(&start_ok).await?;
     let (channel_max, frame_max, heartbeat) = match handshake.read().await? {
-        Incoming::Tune { channel_max, frame_max, heartbeat } => {
+        ServerMethod::Tune { channel_max, frame_max, heartbeat } => {
             handshake.negotiate_limits(channel_max, frame_max, heartbeat)?
         }
         other => return Err(unexpected_method(&other)),
     };
 
-    handshake.stage = Stage::OpeningVirtualHost;
+    handshake.stage = HandshakeStage::OpeningVirtualHost;
     let mut tune_ok = BytesMut::with_capacity(8);
     tune_ok.put_u16(channel_max);
     tune_ok.put_u32(frame_max);
@@ -106,7 +106,7 @@ where
     handshake.write(&tune_ok_and_open).await?;
 
     match handshake.read().await? {
-        Incoming::Done(method::CONNECTION_OPEN_OK) => Ok(Agreed {
+        ServerMethod::Done(method::CONNECTION_OPEN_OK) => Ok(Agreed {
             server: server_info(&server),
             frame_max: frame_max as usize,
             channel_max,
@@ -136,13 +136,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
     }
 
     /// Reads the next method. Returns an error if the server closes the connection.
-    async fn read(&mut self) -> Result<Incoming, ConnectError> {
+    async fn read(&mut self) -> Result<ServerMethod, ConnectError> {
         loop {
             while let Some(frame) = decode(&mut self.buffer, self.frame_max).map_err(protocol_error)? {
                 match frame.kind {
                     FrameKind::Heartbeat => {}
                     FrameKind::Method if frame.channel == 0 => {
-                        let method = Incoming::decode(&frame.payload)
+                        let method = ServerMethod::decode(&frame.payload)
                             .map_err(|error| ConnectError::Protocol(error.to_string()))?;
                         return self.check_close(method);
                     }
@@ -162,8 +162,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
     }
 
     /// Turns `connection.close` into the error that its reply code means. Passes any other method on.
-    fn check_close(&self, method: Incoming) -> Result<Incoming, ConnectError> {
-        let Incoming::ConnectionClose { code, text } = method else { return Ok(method) };
+    fn check_close(&self, method: ServerMethod) -> Result<ServerMethod, ConnectError> {
+        let ServerMethod::ConnectionClose { code, text } = method else { return Ok(method) };
         let options = self.options;
         Err(match code {
             ACCESS_REFUSED => ConnectError::AuthenticationRefused { user: options.user.clone(), text },
@@ -179,7 +179,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
     fn socket_error(&self, source: io::Error) -> ConnectError {
         let ConnectOptions { host, port, user, .. } = self.options;
         match self.stage {
-            Stage::Authenticating if source.kind() == io::ErrorKind::UnexpectedEof => {
+            HandshakeStage::Authenticating if source.kind() == io::ErrorKind::UnexpectedEof => {
                 let text = "the server disconnected after receiving the credentials".to_owned();
                 ConnectError::AuthenticationRefused { user: user.clone(), text }
             }
@@ -268,6 +268,6 @@ fn too_long(error: &TooLong) -> ConnectError {
     ConnectError::Protocol(error.to_string())
 }
 
-fn unexpected_method(method: &Incoming) -> ConnectError {
+fn unexpected_method(method: &ServerMethod) -> ConnectError {
     ConnectError::Protocol(format!("unexpected method {} during the handshake", method.id()))
 }

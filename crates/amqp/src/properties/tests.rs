@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
-use crate::method::Incoming;
+use crate::method::ServerMethod;
 use crate::table::FieldValue;
 
 fn value() -> impl Strategy<Value = FieldValue> {
@@ -97,7 +97,7 @@ proptest! {
     #[test]
     fn arbitrary_methods_do_not_panic(class in 0..100_u16, method in 0..130_u16, rest in vec(any::<u8>(), 0..60)) {
         let payload = [&class.to_be_bytes()[..], &method.to_be_bytes(), &rest].concat();
-        if let Ok(incoming) = Incoming::decode(&payload) {
+        if let Ok(incoming) = ServerMethod::decode(&payload) {
             let id = incoming.id();
             prop_assert_eq!((id.class, id.method), (class, method));
         }

@@ -1,7 +1,7 @@
 //! The state of one AMQP channel: the calls that await a reply, the publishes that await a confirm, and the
 //! deliveries that await an ack.
 //!
-//! The connection's `Session` keeps one [`ChannelState`] for each channel, and writes the frames that its methods
+//! The connection's `AmqpSession` keeps one [`ChannelState`] for each channel, and writes the frames that its methods
 //! return. A [`Fatal`] error ends the whole connection, and a [`Violation`] only this channel.
 
 use std::collections::VecDeque;
@@ -14,11 +14,11 @@ use tokio::time::Instant;
 use super::content::Assembly;
 use super::deadlines::Deadlines;
 use super::unsettled::Unsettled;
-use crate::command::{Call, ChannelKey, Reply, ReplySender, Sink};
-use crate::confirms::{Confirms, Settled, Violation};
+use crate::command::{ChannelKey, MethodCall, MethodReply, ReplySender, Sink};
+use crate::confirms::{ConfirmResult, Confirms, Violation};
 use crate::error::{ChannelError, ConsumerEnd};
 use crate::frame::Fatal;
-use crate::method::{Content, Incoming, MethodId, Origin};
+use crate::method::{DeliveryArguments, MethodId, RawContent, ServerMethod};
 use crate::properties::Properties;
 use crate::request::{put_ack, requeue_up_to};
 use crate::verdict::Verdict;
@@ -33,7 +33,7 @@ pub(crate) struct Waiter {
 
 /// Marks a channel on which a consumer was started. Deliveries may still arrive after its cancellation.
 #[derive(Debug)]
-struct Consuming {
+struct ChannelConsumer {
     /// `None` after the consumer was cancelled.
     sink: Option<Sink>,
 }
@@ -70,7 +70,7 @@ pub(crate) struct ChannelState {
     pub(crate) confirms: Option<Confirms<Waiter>>,
     /// The deliveries that are not acknowledged yet.
     pub(crate) unsettled: Unsettled,
-    consuming: Option<Consuming>,
+    consuming: Option<ChannelConsumer>,
     calls: VecDeque<PendingCall>,
     end: watch::Sender<Option<ChannelError>>,
 }
@@ -93,16 +93,20 @@ impl ChannelState {
     }
 
     /// Registers a call and returns its frame. Replies arrive in call order.
-    pub(crate) fn register_call(&mut self, call: Call) -> Bytes {
+    pub(crate) fn register_call(&mut self, call: MethodCall) -> Bytes {
         if let Some(sink) = call.sink {
-            self.consuming = Some(Consuming { sink: Some(sink) });
+            self.consuming = Some(ChannelConsumer { sink: Some(sink) });
         }
         self.calls.push_back(PendingCall { expects: call.expects, reply: call.reply });
         call.frame
     }
 
     /// Passes a reply to the oldest pending call, which must expect that method.
-    pub(crate) fn on_reply(&mut self, method: Incoming, content: Option<Content>) -> Result<(), Fatal> {
+    pub(crate) fn on_reply(
+        &mut self,
+        method: ServerMethod,
+        content: Option<RawContent>,
+    ) -> Result<(), Fatal> {
         let id = method.id();
         match self.calls.pop_front() {
             Some(call) if call.expects.contains(&id) => {
@@ -110,7 +114,7 @@ impl ChannelState {
                     self.confirms = Some(Confirms::new());
                 }
                 // The caller may have stopped waiting.
-                drop(call.reply.send(Ok(Reply { method, content })));
+                drop(call.reply.send(Ok(MethodReply { method, content })));
                 Ok(())
             }
             _ => Err(Fatal::unexpected(format!("unexpected reply method {id}"))),
@@ -128,12 +132,12 @@ impl ChannelState {
         let Some(confirms) = &mut self.confirms else {
             return Err(Violation::UnmatchedConfirm { tag });
         };
-        let settle = |waiter: Waiter, settled: Settled| {
+        let settle = |waiter: Waiter, settled: ConfirmResult| {
             deadlines.remove(waiter.due);
             let verdict = match settled {
-                Settled::Acked { tag } => Verdict::Acked { tag },
-                Settled::Returned { code, text } => Verdict::Returned { code, text },
-                Settled::Nacked => Verdict::Nacked,
+                ConfirmResult::Acked { tag } => Verdict::Acked { tag },
+                ConfirmResult::Returned { code, text } => Verdict::Returned { code, text },
+                ConfirmResult::Nacked => Verdict::Nacked,
             };
             drop(waiter.reply.send(verdict));
         };
@@ -141,7 +145,7 @@ impl ChannelState {
     }
 
     /// Handles a message that the broker could not route. Its message id identifies the publish.
-    pub(crate) fn on_return(&mut self, code: u16, text: &str, content: &Content) -> Result<(), Violation> {
+    pub(crate) fn on_return(&mut self, code: u16, text: &str, content: &RawContent) -> Result<(), Violation> {
         let message_id = Properties::message_id_of(&content.properties).ok().flatten();
         match (&mut self.confirms, message_id) {
             (Some(confirms), Some(message_id)) => confirms.on_return(&message_id, code, text),
@@ -149,7 +153,11 @@ impl ChannelState {
         }
     }
 
-    pub(crate) fn deliver(&mut self, origin: Origin, content: Content) -> Result<Delivered, Fatal> {
+    pub(crate) fn deliver(
+        &mut self,
+        origin: DeliveryArguments,
+        content: RawContent,
+    ) -> Result<Delivered, Fatal> {
         let Some(consuming) = &self.consuming else {
             return Err(Fatal::unexpected("a delivery on a channel without a consumer"));
         };

@@ -6,7 +6,7 @@
 use bytes::{Buf, Bytes, BytesMut};
 
 use crate::frame::Fatal;
-use crate::method::{Content, Incoming};
+use crate::method::{RawContent, ServerMethod};
 
 /// Maximum size of a received body. It equals the highest default limit of any `RabbitMQ` version.
 pub(crate) const BODY_MAX: u64 = 128 * 1024 * 1024;
@@ -20,15 +20,15 @@ const RESERVE_MAX: u64 = 1024 * 1024;
 /// A message that is being received: its method has arrived, and its header and body frames follow.
 #[derive(Debug)]
 pub(crate) struct Assembly {
-    method: Incoming,
+    method: ServerMethod,
     /// Whether to store the body. The body of a returned message is not needed.
     keep_body: bool,
-    header: Option<Header>,
+    header: Option<ContentHeader>,
 }
 
 /// The content header, and the part of the body that has arrived.
 #[derive(Debug)]
-struct Header {
+struct ContentHeader {
     properties: Bytes,
     size: u64,
     received: u64,
@@ -38,20 +38,20 @@ struct Header {
 }
 
 #[derive(Debug)]
-pub(crate) enum Progress {
+pub(crate) enum AssemblyProgress {
     Incomplete(Assembly),
-    Complete(Incoming, Content),
+    Complete(ServerMethod, RawContent),
     /// The body exceeds `BODY_MAX`.
     TooLarge(u64),
 }
 
 impl Assembly {
-    pub(crate) fn new(method: Incoming) -> Self {
-        let keep_body = !matches!(method, Incoming::Return { .. });
+    pub(crate) fn new(method: ServerMethod) -> Self {
+        let keep_body = !matches!(method, ServerMethod::Return { .. });
         Self { method, keep_body, header: None }
     }
 
-    pub(crate) fn on_header(mut self, payload: &Bytes) -> Result<Progress, Fatal> {
+    pub(crate) fn on_header(mut self, payload: &Bytes) -> Result<AssemblyProgress, Fatal> {
         if self.header.is_some() {
             return Err(Fatal::unexpected("a second content header for one message"));
         }
@@ -63,10 +63,10 @@ impl Assembly {
         // Skip the class and weight fields.
         let size = (&payload[4..12]).get_u64();
         if self.keep_body && size > BODY_MAX {
-            return Ok(Progress::TooLarge(size));
+            return Ok(AssemblyProgress::TooLarge(size));
         }
         let reserve = if self.keep_body { size.min(RESERVE_MAX) } else { 0 };
-        self.header = Some(Header {
+        self.header = Some(ContentHeader {
             properties: detach(&payload.slice(12..)),
             size,
             received: 0,
@@ -76,7 +76,7 @@ impl Assembly {
         Ok(self.progress())
     }
 
-    pub(crate) fn on_body(mut self, payload: &Bytes) -> Result<Progress, Fatal> {
+    pub(crate) fn on_body(mut self, payload: &Bytes) -> Result<AssemblyProgress, Fatal> {
         let Some(header) = &mut self.header else {
             return Err(Fatal::unexpected("a body frame before its content header"));
         };
@@ -96,13 +96,13 @@ impl Assembly {
         Ok(self.progress())
     }
 
-    fn progress(self) -> Progress {
+    fn progress(self) -> AssemblyProgress {
         match self.header {
             Some(header) if header.received == header.size => {
                 let body = if header.whole.is_empty() { header.body.freeze() } else { header.whole };
-                Progress::Complete(self.method, Content { properties: header.properties, body })
+                AssemblyProgress::Complete(self.method, RawContent { properties: header.properties, body })
             }
-            header => Progress::Incomplete(Self { header, ..self }),
+            header => AssemblyProgress::Incomplete(Self { header, ..self }),
         }
     }
 }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 /// Where to find a publish when its deadline passes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Due {
+pub(crate) struct DuePublish {
     pub(crate) channel: u16,
     /// The delivery tag, or `None` until the first byte is written.
     pub(crate) tag: Option<NonZeroU64>,
@@ -20,12 +20,12 @@ pub(crate) struct Due {
 #[derive(Debug, Default)]
 pub(crate) struct Deadlines {
     /// Keyed by deadline and the publish's serial on this connection.
-    due: BTreeMap<(Instant, u64), Due>,
+    due: BTreeMap<(Instant, u64), DuePublish>,
 }
 
 impl Deadlines {
     pub(crate) fn insert(&mut self, key: (Instant, u64), channel: u16) {
-        self.due.insert(key, Due { channel, tag: None });
+        self.due.insert(key, DuePublish { channel, tag: None });
     }
 
     pub(crate) fn mark_written(&mut self, key: (Instant, u64), tag: NonZeroU64) {
@@ -43,7 +43,7 @@ impl Deadlines {
     }
 
     /// Removes the earliest expired publish and returns it with its serial.
-    pub(crate) fn pop_expired(&mut self, now: Instant) -> Option<(u64, Due)> {
+    pub(crate) fn pop_expired(&mut self, now: Instant) -> Option<(u64, DuePublish)> {
         let first = self.due.first_entry()?;
         if first.key().0 > now {
             return None;

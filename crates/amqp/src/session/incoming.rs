@@ -5,31 +5,31 @@
 //! while `abort_channel` closes only one channel.
 
 use super::channel::Delivered;
-use super::content::{Assembly, Progress};
-use super::{FLOW_STOPPED, Session, blocked_text, requested_close};
+use super::content::{Assembly, AssemblyProgress};
+use super::{AmqpSession, FLOW_STOPPED, blocked_text, requested_close};
 use crate::command::ChannelKey;
 use crate::confirms::Violation;
 use crate::error::{ChannelError, CloseReason, ClosedBy};
 use crate::frame::{Fatal, Frame, FrameKind};
-use crate::method::{self, Content, Incoming};
+use crate::method::{self, RawContent, ServerMethod};
 use crate::request;
 
 use tokio::time::Instant;
 
-impl Session {
+impl AmqpSession {
     /// Handles a method on channel 0, which concerns the whole connection.
-    pub(super) fn on_connection_method(&mut self, method: Incoming, now: Instant) -> Result<(), Fatal> {
+    pub(super) fn on_connection_method(&mut self, method: ServerMethod, now: Instant) -> Result<(), Fatal> {
         match method {
-            Incoming::ConnectionClose { code, text } => {
+            ServerMethod::ConnectionClose { code, text } => {
                 self.finish(CloseReason { code, text, by: ClosedBy::Server }, now);
                 self.output.push(request::bare_method(0, method::CONNECTION_CLOSE_OK));
             }
-            Incoming::ConnectionCloseOk => self.finish(requested_close("closed on request"), now),
-            Incoming::Blocked { reason } => {
+            ServerMethod::ConnectionCloseOk => self.finish(requested_close("closed on request"), now),
+            ServerMethod::Blocked { reason } => {
                 self.refuse_queued(&blocked_text(&reason), |_| true);
                 self.blocked.send_replace(Some(reason));
             }
-            Incoming::Unblocked => {
+            ServerMethod::Unblocked => {
                 self.blocked.send_replace(None);
             }
             other => return Err(Fatal::unexpected(format!("method {} on channel 0", other.id()))),
@@ -38,15 +38,15 @@ impl Session {
     }
 
     /// Handles a method on the channel `number`. A closing channel ignores all but the close handshake.
-    pub(super) fn on_method(&mut self, number: u16, method: Incoming) -> Result<(), Fatal> {
+    pub(super) fn on_method(&mut self, number: u16, method: ServerMethod) -> Result<(), Fatal> {
         let Some(channel) = self.channels.get_mut(&number) else {
             return Err(unknown_channel(number));
         };
         if channel.closing {
             match method {
-                Incoming::ChannelCloseOk => drop(self.channels.remove(&number)),
+                ServerMethod::ChannelCloseOk => drop(self.channels.remove(&number)),
                 // Both sides closed the channel at once, so each must confirm the other's close.
-                Incoming::ChannelClose { .. } => {
+                ServerMethod::ChannelClose { .. } => {
                     self.output.push(request::bare_method(number, method::CHANNEL_CLOSE_OK));
                 }
                 _ => {}
@@ -59,23 +59,23 @@ impl Session {
         }
 
         match method {
-            Incoming::Ack { tag, multiple } => {
+            ServerMethod::Ack { tag, multiple } => {
                 let result = channel.on_confirm(tag, multiple, true, &mut self.deadlines);
                 self.abort_on_violation(number, result);
             }
-            Incoming::Nack { tag, multiple } => {
+            ServerMethod::Nack { tag, multiple } => {
                 let result = channel.on_confirm(tag, multiple, false, &mut self.deadlines);
                 self.abort_on_violation(number, result);
             }
-            Incoming::Return { .. } | Incoming::Deliver(_) | Incoming::GetOk(_) => {
+            ServerMethod::Return { .. } | ServerMethod::Deliver(_) | ServerMethod::GetOk(_) => {
                 channel.content = Some(Assembly::new(method));
             }
-            Incoming::ChannelClose { code, text } => {
+            ServerMethod::ChannelClose { code, text } => {
                 self.end_channel(number, &ChannelError::Closed { code, text });
                 self.channels.remove(&number);
                 self.output.push(request::bare_method(number, method::CHANNEL_CLOSE_OK));
             }
-            Incoming::Flow { active } => {
+            ServerMethod::Flow { active } => {
                 channel.flowing = active;
                 let ChannelKey { serial, .. } = channel.key;
                 if !active {
@@ -84,7 +84,7 @@ impl Session {
                 let flow_ok = request::fixed_method(number, method::CHANNEL_FLOW_OK, &[u8::from(active)]);
                 self.output.push(flow_ok);
             }
-            Incoming::Cancel { consumer_tag, no_wait } => {
+            ServerMethod::Cancel { consumer_tag, no_wait } => {
                 channel.on_cancel();
                 if !no_wait {
                     self.output.push(request::cancel_ok(number, &consumer_tag));
@@ -112,12 +112,12 @@ impl Session {
             _ => assembly.on_body(&frame.payload)?,
         };
         match progress {
-            Progress::Incomplete(assembly) => {
+            AssemblyProgress::Incomplete(assembly) => {
                 channel.content = Some(assembly);
                 Ok(())
             }
-            Progress::Complete(method, content) => self.on_message(number, method, content),
-            Progress::TooLarge(size) => {
+            AssemblyProgress::Complete(method, content) => self.on_message(number, method, content),
+            AssemblyProgress::TooLarge(size) => {
                 self.abort_channel(
                     number,
                     &format!("a message of {size} bytes exceeds the client's size limit"),
@@ -128,16 +128,16 @@ impl Session {
     }
 
     /// Handles a complete message: a returned publish, a delivery, or the reply to `basic.get`.
-    fn on_message(&mut self, number: u16, method: Incoming, content: Content) -> Result<(), Fatal> {
+    fn on_message(&mut self, number: u16, method: ServerMethod, content: RawContent) -> Result<(), Fatal> {
         let Some(channel) = self.channels.get_mut(&number) else {
             return Err(unknown_channel(number));
         };
         match method {
-            Incoming::Return { code, text } => {
+            ServerMethod::Return { code, text } => {
                 let result = channel.on_return(code, &text, &content);
                 self.abort_on_violation(number, result);
             }
-            Incoming::Deliver(origin) => match channel.deliver(origin, content)? {
+            ServerMethod::Deliver(origin) => match channel.deliver(origin, content)? {
                 Delivered::Accepted => {}
                 Delivered::Excess => {
                     self.abort_channel(number, "the broker sent more than the prefetch allows");
@@ -145,7 +145,9 @@ impl Session {
                 Delivered::OutOfOrder => self.abort_channel(number, TAG_OUT_OF_ORDER),
             },
             // The guard also records the delivery. With a valid tag, the message goes on to the next arm.
-            Incoming::GetOk(origin) if !channel.unsettled.deliver(origin.tag.get(), content.body.len()) => {
+            ServerMethod::GetOk(origin)
+                if !channel.unsettled.deliver(origin.tag.get(), content.body.len()) =>
+            {
                 self.abort_channel(number, TAG_OUT_OF_ORDER);
             }
             fetched => channel.on_reply(fetched, Some(content))?,

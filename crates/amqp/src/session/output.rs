@@ -19,7 +19,7 @@ use crate::verdict::Verdict;
 
 /// A publish of which no byte has been written.
 #[derive(Debug)]
-pub(crate) struct Queued {
+pub(crate) struct UnwrittenPublish {
     pub(crate) key: ChannelKey,
     pub(crate) message_id: String,
     /// Deadline and serial: the key in [`Deadlines`](super::deadlines::Deadlines).
@@ -27,7 +27,7 @@ pub(crate) struct Queued {
     pub(crate) reply: oneshot::Sender<Verdict>,
 }
 
-impl Queued {
+impl UnwrittenPublish {
     /// Returns a number that increases with each publish of the connection.
     pub(crate) fn serial(&self) -> u64 {
         self.due.1
@@ -36,18 +36,18 @@ impl Queued {
 
 /// Frames that are queued, and cancelled, as one unit. Their bytes are in `Output::chunks`.
 #[derive(Debug)]
-struct Entry {
+struct OutputEntry {
     /// The number of chunks that are not completely written.
     chunks: usize,
     /// The number of bytes that are not written.
     left: usize,
     /// Set for a publish until its first byte is written.
-    publish: Option<Queued>,
+    publish: Option<UnwrittenPublish>,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Output {
-    entries: VecDeque<Entry>,
+    entries: VecDeque<OutputEntry>,
     /// The chunks of all entries.
     chunks: VecDeque<Bytes>,
     /// Whether the first entry was partly written.
@@ -62,15 +62,15 @@ impl Output {
     /// Appends frames other than a publish. An empty buffer is ignored.
     pub(crate) fn push(&mut self, frames: Bytes) {
         if !frames.is_empty() {
-            self.entries.push_back(Entry { chunks: 1, left: frames.len(), publish: None });
+            self.entries.push_back(OutputEntry { chunks: 1, left: frames.len(), publish: None });
             self.chunks.push_back(frames);
         }
     }
 
-    pub(crate) fn push_publish(&mut self, frames: Frames, publish: Queued) {
+    pub(crate) fn push_publish(&mut self, frames: Frames, publish: UnwrittenPublish) {
         let Frames { head, rest } = frames;
         let left = head.len() + rest.iter().map(Bytes::len).sum::<usize>();
-        self.entries.push_back(Entry { chunks: 1 + rest.len(), left, publish: Some(publish) });
+        self.entries.push_back(OutputEntry { chunks: 1 + rest.len(), left, publish: Some(publish) });
         self.chunks.push_back(head);
         self.chunks.extend(rest);
     }
@@ -86,7 +86,7 @@ impl Output {
     }
 
     /// Drops the first `written` bytes; publishes whose first byte is among them go to `started`.
-    pub(crate) fn advance(&mut self, mut written: usize, started: &mut Vec<Queued>) {
+    pub(crate) fn advance(&mut self, mut written: usize, started: &mut Vec<UnwrittenPublish>) {
         while written > 0 {
             let (Some(entry), Some(chunk)) = (self.entries.front_mut(), self.chunks.front_mut()) else {
                 return;
@@ -109,9 +109,12 @@ impl Output {
     }
 
     /// Removes and returns the publishes that match `unwanted` and of which no byte was written.
-    pub(crate) fn cancel_unwritten(&mut self, unwanted: impl Fn(&Queued) -> bool) -> Vec<Queued> {
+    pub(crate) fn cancel_unwritten(
+        &mut self,
+        unwanted: impl Fn(&UnwrittenPublish) -> bool,
+    ) -> Vec<UnwrittenPublish> {
         let mut taken = Vec::new();
-        let wanted = |entry: &Entry| !entry.publish.as_ref().is_some_and(&unwanted);
+        let wanted = |entry: &OutputEntry| !entry.publish.as_ref().is_some_and(&unwanted);
         if self.entries.iter().all(&wanted) {
             return taken;
         }
@@ -147,7 +150,7 @@ impl Output {
 mod tests {
     use super::*;
 
-    fn publish(serial: u64, rest: &[&'static [u8]]) -> (Frames, Queued) {
+    fn publish(serial: u64, rest: &[&'static [u8]]) -> (Frames, UnwrittenPublish) {
         let (reply, _) = oneshot::channel();
         let key = ChannelKey { number: 1, serial: 1 };
         let due = (Instant::now(), serial);
@@ -155,7 +158,7 @@ mod tests {
             head: Bytes::from_static(b"head"),
             rest: rest.iter().map(|part| Bytes::from_static(part)).collect(),
         };
-        (frames, Queued { key, message_id: serial.to_string(), due, reply })
+        (frames, UnwrittenPublish { key, message_id: serial.to_string(), due, reply })
     }
 
     fn bytes(output: &Output) -> Vec<u8> {

@@ -10,11 +10,11 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
-use crate::command::Call;
+use crate::command::MethodCall;
 use crate::frame::decode;
 use crate::request::{FRAME_HEADER, bare_method, fixed_method, method_frame};
 use crate::verdict::NotSent;
-use crate::wire::{Reader, put_short};
+use crate::wire::{WireReader, put_short};
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -51,9 +51,9 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 struct World {
-    session: Session,
+    session: AmqpSession,
     /// Keeps the command channel open, so that the session can create leases.
-    _commands: mpsc::UnboundedSender<Command>,
+    _commands: mpsc::UnboundedSender<ConnectionCommand>,
     lease: ChannelLease,
     now: Instant,
     wire: BytesMut,
@@ -70,18 +70,23 @@ impl World {
     fn new() -> Self {
         let (commands, _) = mpsc::unbounded_channel();
         let now = Instant::now();
-        let settings =
-            Settings { incarnation: 1, frame_max: 4096, channel_max: 9, heartbeat: Duration::from_mins(1) };
+        let settings = SessionSettings {
+            incarnation: 1,
+            frame_max: 4096,
+            channel_max: 9,
+            heartbeat: Duration::from_mins(1),
+        };
         let block = watch::channel(None).0;
         let close = watch::channel(None).0;
-        let mut session = Session::new(settings, commands.downgrade(), block, close, now);
+        let mut session = AmqpSession::new(settings, commands.downgrade(), block, close, now);
         let (reply, mut opened) = oneshot::channel();
-        session.on_command(Command::OpenChannel { reply }, now);
+        session.on_command(ConnectionCommand::OpenChannel { reply }, now);
         let lease = opened.try_recv().unwrap().unwrap().lease;
         let (reply, _) = oneshot::channel();
         let frame = fixed_method(1, method::CONFIRM_SELECT, &[0]);
-        let call = Call { key: lease.key, frame, expects: &[method::CONFIRM_SELECT_OK], sink: None, reply };
-        session.on_command(Command::Call(call), now);
+        let call =
+            MethodCall { key: lease.key, frame, expects: &[method::CONFIRM_SELECT_OK], sink: None, reply };
+        session.on_command(ConnectionCommand::Call(call), now);
         let mut world = Self {
             session,
             _commands: commands,
@@ -132,8 +137,8 @@ impl World {
                 let frames = request::publish(1, 4096, "events", "key", &properties, &body).unwrap();
                 let (reply, verdict) = oneshot::channel();
                 let deadline = self.now + Duration::from_millis(timeout_ms);
-                let publish = Publish { key: self.lease.key, frames, message_id: id, deadline, reply };
-                self.session.on_command(Command::Publish(publish), self.now);
+                let publish = PublishRequest { key: self.lease.key, frames, message_id: id, deadline, reply };
+                self.session.on_command(ConnectionCommand::Publish(publish), self.now);
                 self.waiting.push(verdict);
             }
             Step::Write(most) => self.write(most),
@@ -163,7 +168,7 @@ impl World {
             Step::Block(true) => self.frame(fixed_method(0, method::CONNECTION_BLOCKED, b"\x03low")),
             Step::Block(false) => self.frame(bare_method(0, method::CONNECTION_UNBLOCKED)),
             Step::CloseChannel => {
-                self.session.on_command(Command::CloseChannel { key: self.lease.key }, self.now);
+                self.session.on_command(ConnectionCommand::CloseChannel { key: self.lease.key }, self.now);
             }
             Step::ServerClosesChannel => self.frame(request::close(1, method::CHANNEL_CLOSE, 404, "no")),
             Step::Content(header) => {
@@ -191,7 +196,7 @@ impl World {
         while let Some(frame) = decode(&mut self.wire, 4096).expect("the client writes valid frames") {
             match frame.kind {
                 FrameKind::Header => {
-                    missing = Reader::new(&frame.payload[4..]).u64().unwrap();
+                    missing = WireReader::new(&frame.payload[4..]).u64().unwrap();
                     ids.push(crate::Properties::message_id_of(&frame.payload[12..]).unwrap().unwrap());
                 }
                 FrameKind::Body => missing -= frame.payload.len() as u64,

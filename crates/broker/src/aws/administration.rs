@@ -19,8 +19,8 @@ use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-use super::connection::Client;
-use super::failure::{Failure, Kind};
+use super::connection::AwsClient;
+use super::failure::{AwsFailure, AwsFailureKind};
 use super::{AwsBroker, Queue, Service, is_fifo};
 use crate::admin::{BrokerAdmin, CONSUMERS_UNKNOWN, Depth, DepthCounter, Inspector, Lookup, Request};
 use crate::internal::LoginAnswer;
@@ -42,7 +42,7 @@ const APPLY: &str = "run `consign topology apply`";
 #[derive(Clone, Debug)]
 pub struct Administration {
     broker: AwsBroker,
-    client: Arc<OnceCell<Client>>,
+    client: Arc<OnceCell<AwsClient>>,
     /// The URLs that the depth counter has looked up.
     urls: HashMap<String, String>,
 }
@@ -53,7 +53,7 @@ struct QueueState {
 }
 
 /// The approximate numbers of a queue's messages.
-struct Counts {
+struct MessageCounts {
     ready: u64,
     delayed: u64,
     /// Received and not deleted yet.
@@ -78,12 +78,14 @@ impl QueueState {
         })
     }
 
-    fn counts(&self) -> Result<Counts, Failure> {
+    fn counts(&self) -> Result<MessageCounts, AwsFailure> {
         let count = |name: Attribute| {
             let count = self.attributes.get(&name).and_then(|count| count.parse().ok());
-            count.ok_or_else(|| Failure::new(Kind::Server, format!("the response has no number for {name}")))
+            count.ok_or_else(|| {
+                AwsFailure::new(AwsFailureKind::Server, format!("the response has no number for {name}"))
+            })
         };
-        Ok(Counts {
+        Ok(MessageCounts {
             ready: count(Attribute::ApproximateNumberOfMessages)?,
             delayed: count(Attribute::ApproximateNumberOfMessagesDelayed)?,
             hidden: count(Attribute::ApproximateNumberOfMessagesNotVisible)?,
@@ -102,9 +104,9 @@ impl QueueState {
 }
 
 /// Turns the failure for a missing queue or topic into `None`.
-fn if_exists<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+fn if_exists<T>(result: Result<T, AwsFailure>) -> Result<Option<T>, AwsFailure> {
     match result {
-        Err(failure) if failure.kind == Kind::Missing => Ok(None),
+        Err(failure) if failure.kind == AwsFailureKind::Missing => Ok(None),
         result => result.map(Some),
     }
 }
@@ -124,13 +126,14 @@ impl Administration {
         Ok(())
     }
 
-    async fn client(&self) -> &Client {
-        let open = || async { Client { makes_lookups: true, ..Client::new(&self.broker.connect).await } };
+    async fn client(&self) -> &AwsClient {
+        let open =
+            || async { AwsClient { makes_lookups: true, ..AwsClient::new(&self.broker.connect).await } };
         self.client.get_or_init(open).await
     }
 
     /// Looks up one queue or topic, and returns the failure.
-    async fn probe(&self) -> Option<Failure> {
+    async fn probe(&self) -> Option<AwsFailure> {
         let client = self.client().await;
         let name = self.broker.route_keys().first().copied().unwrap_or("consign");
         match self.broker.connect.service {
@@ -143,7 +146,7 @@ impl Administration {
         self.broker.connect.arn(service, name)
     }
 
-    async fn read_queue(&self, name: &str) -> Result<QueueState, Failure> {
+    async fn read_queue(&self, name: &str) -> Result<QueueState, AwsFailure> {
         let client = self.client().await;
         let url = match self.urls.get(name) {
             Some(url) => url.clone(),
@@ -167,7 +170,7 @@ impl Administration {
         queue.topics.iter().filter(|topic| !is_admitted(topic)).collect()
     }
 
-    async fn check_queue(&self, queue: &Queue, subject: &str) -> Result<Vec<Finding>, Failure> {
+    async fn check_queue(&self, queue: &Queue, subject: &str) -> Result<Vec<Finding>, AwsFailure> {
         let Some(state) = if_exists(self.read_queue(&queue.name).await)? else {
             return Ok(vec![Finding::error("queue-missing", subject, "the queue does not exist", APPLY)]);
         };
@@ -219,7 +222,7 @@ impl Administration {
         Ok(findings)
     }
 
-    async fn check_topic(&self, topic: &str, subject: &str) -> Result<Vec<Finding>, Failure> {
+    async fn check_topic(&self, topic: &str, subject: &str) -> Result<Vec<Finding>, AwsFailure> {
         let client = self.client().await;
         let Some(subscriptions) = if_exists(client.subscriptions(topic, |_| false).await)? else {
             return Ok(vec![Finding::error("topic-missing", subject, "the topic does not exist", APPLY)]);
@@ -342,7 +345,7 @@ impl Administration {
 pub async fn try_login(broker: AwsBroker) -> anyhow::Result<LoginAnswer> {
     let administration = Administration::new(broker);
     match Box::pin(administration.probe()).await {
-        Some(failure) if failure.kind == Kind::Credentials => Ok(LoginAnswer::Refused),
+        Some(failure) if failure.kind == AwsFailureKind::Credentials => Ok(LoginAnswer::Refused),
         Some(failure) if failure.is_unavailable() => Err(failure.into()),
         Some(_) | None => Ok(LoginAnswer::Accepted),
     }
@@ -353,11 +356,11 @@ fn record(
     findings: &mut Vec<Finding>,
     name: &DestinationName,
     subject: &str,
-    result: Result<Vec<Finding>, Failure>,
+    result: Result<Vec<Finding>, AwsFailure>,
 ) -> bool {
     match result {
         Ok(found) => findings.extend(found),
-        Err(failure) if failure.kind == Kind::Denied => findings.push(Finding::warning(
+        Err(failure) if failure.kind == AwsFailureKind::Denied => findings.push(Finding::warning(
             "inspection-denied",
             subject,
             format!("cannot be checked: {failure}"),
@@ -421,7 +424,9 @@ impl BrokerAdmin for Administration {
     }
 
     fn probe_connection<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
-        Box::pin(async move { Ok(self.probe().await.filter(Failure::is_outage).map(|failure| failure.text)) })
+        Box::pin(
+            async move { Ok(self.probe().await.filter(AwsFailure::is_outage).map(|failure| failure.text)) },
+        )
     }
 }
 
@@ -436,7 +441,7 @@ impl Inspector for Administration {
         Box::pin(async move {
             let mut queues: Vec<String> = self.broker.queues.iter().map(|queue| queue.name.clone()).collect();
             let mut rows = Vec::new();
-            let mut outage: Option<Failure> = None;
+            let mut outage: Option<AwsFailure> = None;
             // `queues` grows during the loop, and each pass adds one row.
             while let Some(queue) = queues.get(rows.len()).cloned() {
                 // In an outage, each further request would wait for its own timeout.
@@ -456,14 +461,14 @@ impl Inspector for Administration {
                 }
 
                 match state.and_then(|state| state.counts()) {
-                    Ok(Counts { ready, delayed, hidden }) => {
+                    Ok(MessageCounts { ready, delayed, hidden }) => {
                         row["ready"] = ready.into();
                         row["delayed"] = delayed.into();
                         row["leased"] = hidden.into();
                     }
                     Err(failure) => {
                         row["error"] = failure.to_string().into();
-                        outage = Some(failure).filter(Failure::is_outage);
+                        outage = Some(failure).filter(AwsFailure::is_outage);
                     }
                 }
                 rows.push(row);
@@ -476,7 +481,7 @@ impl Inspector for Administration {
     fn find_event<'a>(&'a self, queue: &'a str, _: &'a str) -> Request<'a, Lookup> {
         Box::pin(async move {
             let Some(state) = if_exists(self.read_queue(queue).await)? else { return Ok(Lookup::Hidden) };
-            let Counts { ready, delayed, hidden } = state.counts()?;
+            let MessageCounts { ready, delayed, hidden } = state.counts()?;
             let messages = (ready + delayed + hidden).try_into().unwrap_or(u32::MAX);
             Ok(Lookup::Depth { messages, consumers: CONSUMERS_UNKNOWN })
         })
@@ -487,7 +492,7 @@ impl DepthCounter for Administration {
     fn read_depth<'a>(&'a mut self, queue: &'a str) -> Request<'a, Option<Depth>> {
         Box::pin(async move {
             let Some(state) = if_exists(self.read_queue(queue).await)? else { return Ok(None) };
-            let Counts { ready, hidden, .. } = state.counts()?;
+            let MessageCounts { ready, hidden, .. } = state.counts()?;
             self.urls.insert(queue.to_owned(), state.url);
             // A consumer that is stuck keeps its messages hidden, and a short queue would then look empty.
             Ok(Some(Depth::new(ready + hidden)))

@@ -12,8 +12,8 @@ use consign_socket::internal::lookup::{self, Tries};
 use consign_socket::url;
 
 use super::AwsError;
-use super::credentials::{Provider, loader};
-use super::failure::{Failure, Kind};
+use super::credentials::{CredentialChain, loader};
+use super::failure::{AwsFailure, AwsFailureKind};
 
 /// The time limit for a request that is neither a publish nor a long poll.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
@@ -179,18 +179,21 @@ pub fn check_name(service: Service, name: &str) -> Result<(), AwsError> {
 pub(super) async fn request<T, E: ProvideErrorMetadata + Error + 'static>(
     limit: Duration,
     sending: impl Future<Output = Result<T, SdkError<E>>>,
-) -> Result<T, Failure> {
+) -> Result<T, AwsFailure> {
     REQUESTS.fetch_add(1, Ordering::Relaxed);
     // The SDK's futures have several kilobytes.
     match tokio::time::timeout(limit, Box::pin(sending)).await {
-        Ok(response) => response.map_err(|error| Failure::of_request(&error)),
-        Err(_) => Err(Failure::new(Kind::TimedOut, format!("no response within {} s", limit.as_secs()))),
+        Ok(response) => response.map_err(|error| AwsFailure::of_request(&error)),
+        Err(_) => Err(AwsFailure::new(
+            AwsFailureKind::TimedOut,
+            format!("no response within {} s", limit.as_secs()),
+        )),
     }
 }
 
 /// The clients of both services. Clones share their connections and credentials.
 #[derive(Clone, Debug)]
-pub(super) struct Client {
+pub(super) struct AwsClient {
     pub sqs: aws_sdk_sqs::Client,
     pub sns: aws_sdk_sns::Client,
     pub options: ConnectOptions,
@@ -199,10 +202,10 @@ pub(super) struct Client {
     pub makes_lookups: bool,
 }
 
-impl Client {
+impl AwsClient {
     /// Reads the SDK's variables and profile files. Does not connect.
     pub async fn new(options: &ConnectOptions) -> Self {
-        let mut loader = loader(&options.region).credentials_provider(Provider::new(&options.region));
+        let mut loader = loader(&options.region).credentials_provider(CredentialChain::new(&options.region));
         if let Some(endpoint) = &options.endpoint {
             loader = loader.endpoint_url(endpoint);
             // An emulator accepts any credentials, and the search for real ones would leave this machine.
@@ -221,7 +224,7 @@ impl Client {
     }
 
     /// Sends a request that is safe to repeat.
-    pub async fn send<T, E, F>(&self, send: impl Fn() -> F) -> Result<T, Failure>
+    pub async fn send<T, E, F>(&self, send: impl Fn() -> F) -> Result<T, AwsFailure>
     where
         E: ProvideErrorMetadata + Error + 'static,
         F: Future<Output = Result<T, SdkError<E>>>,
@@ -233,20 +236,22 @@ impl Client {
         loop {
             match request(tries.limit(), Box::pin(send())).await {
                 Err(failure) if failure.is_unavailable() && tries.retry().await => {}
-                Err(Failure { kind: Kind::TimedOut, .. }) => {
+                Err(AwsFailure { kind: AwsFailureKind::TimedOut, .. }) => {
                     let text = format!("no response within {:?}; {}", lookup::timeout(), lookup::ADVICE);
-                    return Err(Failure::new(Kind::TimedOut, text));
+                    return Err(AwsFailure::new(AwsFailureKind::TimedOut, text));
                 }
                 result => return result,
             }
         }
     }
 
-    pub async fn queue_url(&self, queue: &str) -> Result<String, Failure> {
+    pub async fn queue_url(&self, queue: &str) -> Result<String, AwsFailure> {
         let lookup =
             self.sqs.get_queue_url().queue_name(queue).queue_owner_aws_account_id(&self.options.account);
         let found = self.send(|| lookup.clone().send()).await?;
-        found.queue_url.ok_or_else(|| Failure::new(Kind::Server, "the response has no queue URL"))
+        found
+            .queue_url
+            .ok_or_else(|| AwsFailure::new(AwsFailureKind::Server, "the response has no queue URL"))
     }
 
     /// Returns a topic's confirmed subscriptions. Reads no further page once those found so far are enough.
@@ -254,7 +259,7 @@ impl Client {
         &self,
         topic: &str,
         is_enough: impl Fn(&[Subscription]) -> bool,
-    ) -> Result<Vec<Subscription>, Failure> {
+    ) -> Result<Vec<Subscription>, AwsFailure> {
         let mut confirmed = Vec::new();
         let mut token = None;
         for _ in 0..SUBSCRIPTION_PAGES_MAX {

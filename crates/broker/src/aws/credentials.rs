@@ -1,7 +1,7 @@
 //! The AWS SDK's settings and credentials, for the clients of SQS and SNS and for IAM logins.
 //!
 //! The SDK finds credentials through a *chain* of providers: variables, profile files, a web identity token, and
-//! the role of the container or instance. [`Provider`] wraps that chain so that a long-running process also gets
+//! the role of the container or instance. [`CredentialChain`] wraps that chain so that a long-running process also gets
 //! rotated keys.
 
 use std::env;
@@ -35,14 +35,14 @@ pub(super) fn loader(region: &str) -> ConfigLoader {
 /// The default chain of providers. The SDK reads the profile files once for each chain, so this builds a new chain
 /// whenever rewritten files could give other credentials.
 #[derive(Debug)]
-pub(super) struct Provider {
+pub(super) struct CredentialChain {
     region: String,
     /// The chain, if its last credentials had an expiry, because it renews those by itself. After an error or
     /// credentials without an expiry, this is `None`, and the next load builds a new chain.
     renewing: Mutex<Option<SharedCredentialsProvider>>,
 }
 
-impl Provider {
+impl CredentialChain {
     pub fn new(region: &str) -> Self {
         Self { region: region.to_owned(), renewing: Mutex::default() }
     }
@@ -92,7 +92,7 @@ fn web_identity_chain(config: &SdkConfig) -> Option<SharedCredentialsProvider> {
     Some(SharedCredentialsProvider::new(chain))
 }
 
-impl ProvideCredentials for Provider {
+impl ProvideCredentials for CredentialChain {
     fn provide_credentials<'a>(&'a self) -> future::ProvideCredentials<'a>
     where
         Self: 'a,

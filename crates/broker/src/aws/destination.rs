@@ -21,8 +21,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use self::addresses::Addresses;
 use self::batches::Batches;
-use super::connection::Client;
-use super::failure::{Failure, Kind};
+use super::connection::AwsClient;
+use super::failure::{AwsFailure, AwsFailureKind};
 use super::message::{self, Outgoing};
 use super::{AwsBroker, check_name, is_fifo};
 use crate::custom::CustomDestination;
@@ -39,13 +39,13 @@ pub struct AwsDestination {
     origin: Instant,
     addresses: Arc<Addresses>,
     batches: Arc<Batches>,
-    health: Arc<Health>,
+    health: Arc<ServiceHealth>,
     prober: JoinHandle<()>,
 }
 
 /// What publishes share with the task that *probes* the service, by looking up one queue or topic.
 #[derive(Debug)]
-struct Health {
+struct ServiceHealth {
     /// `None` until the first probe has ended.
     readiness: watch::Sender<Option<Readiness>>,
     /// Set by each confirmed publish, which makes the next periodic probe unnecessary.
@@ -58,9 +58,9 @@ impl AwsDestination {
     /// Starts a destination, which connects in the background. `sender` is the source of each message, and `origin`
     /// is the zero point of the deadlines.
     pub async fn start(broker: AwsBroker, sender: &str, origin: Instant) -> Self {
-        let client = Client::new(&broker.connect).await;
+        let client = AwsClient::new(&broker.connect).await;
         let addresses = Arc::new(Addresses::new(client.clone(), broker.clone()));
-        let health = Arc::new(Health {
+        let health = Arc::new(ServiceHealth {
             readiness: watch::Sender::new(None),
             has_confirmed: AtomicBool::new(false),
             probe_requested: Notify::new(),
@@ -103,21 +103,23 @@ impl AwsDestination {
         })
     }
 
-    fn outcome_of(&self, failure: Failure) -> Outcome {
+    fn outcome_of(&self, failure: AwsFailure) -> Outcome {
         if failure.is_outage() {
             self.health.probe_requested.notify_one();
         }
-        let Failure { kind, text } = failure;
+        let AwsFailure { kind, text } = failure;
         match kind {
             // These open the circuit of one route, so other queues and topics continue.
-            Kind::Missing => Outcome::Unroutable { code: 404, text },
-            Kind::Unsubscribed => Outcome::Unroutable { code: NO_SUBSCRIBER, text },
-            Kind::Denied => Outcome::Unroutable { code: DENIED, text },
-            Kind::Throttled | Kind::Credentials | Kind::NotSent => refused(text),
-            Kind::Invalid => Outcome::Rejected { reason: text },
-            Kind::Server => Outcome::Unknown(UnknownReason::Inconclusive(text)),
-            Kind::Lost => Outcome::Unknown(UnknownReason::ConnectionLost(text)),
-            Kind::TimedOut => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
+            AwsFailureKind::Missing => Outcome::Unroutable { code: 404, text },
+            AwsFailureKind::Unsubscribed => Outcome::Unroutable { code: NO_SUBSCRIBER, text },
+            AwsFailureKind::Denied => Outcome::Unroutable { code: DENIED, text },
+            AwsFailureKind::Throttled | AwsFailureKind::Credentials | AwsFailureKind::NotSent => {
+                refused(text)
+            }
+            AwsFailureKind::Invalid => Outcome::Rejected { reason: text },
+            AwsFailureKind::Server => Outcome::Unknown(UnknownReason::Inconclusive(text)),
+            AwsFailureKind::Lost => Outcome::Unknown(UnknownReason::ConnectionLost(text)),
+            AwsFailureKind::TimedOut => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
         }
     }
 }
@@ -185,7 +187,7 @@ impl Destination for AwsDestination {
                 Outcome::Confirmed(Proof::Stored { endpoint: address.to_string(), offset: 0 })
             }
             Ok(Ok(Err(failure))) => self.outcome_of(failure),
-            Ok(Err(_)) | Err(_) => self.outcome_of(Failure::new(Kind::TimedOut, "")),
+            Ok(Err(_)) | Err(_) => self.outcome_of(AwsFailure::new(AwsFailureKind::TimedOut, "")),
         }
     }
 
@@ -208,14 +210,14 @@ impl Drop for AwsDestination {
 }
 
 /// Keeps the readiness current. HTTP has no lasting connection whose loss would show an outage.
-async fn probe(health: Arc<Health>, addresses: Arc<Addresses>, name: String, interval: Duration) {
+async fn probe(health: Arc<ServiceHealth>, addresses: Arc<Addresses>, name: String, interval: Duration) {
     loop {
         let mut result = addresses.refresh(&name).await;
-        if result.as_ref().is_err_and(|failure| failure.kind == Kind::Lost) {
+        if result.as_ref().is_err_and(|failure| failure.kind == AwsFailureKind::Lost) {
             // The request may have used a pooled connection that was already broken.
             result = addresses.refresh(&name).await;
         }
-        let outage = result.err().filter(Failure::is_outage);
+        let outage = result.err().filter(AwsFailure::is_outage);
         let is_available = outage.is_none();
         let readiness = outage.map_or(Readiness::Accepting, |failure| Readiness::Unavailable(failure.text));
         health.readiness.send_replace(Some(readiness));

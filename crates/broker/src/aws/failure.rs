@@ -1,5 +1,5 @@
-//! Classifies the error of a request to SQS or SNS, or of one entry of a batch. By its [`Kind`], the destination
-//! chooses an outcome, and the source and the operator's commands decide whether to retry.
+//! Classifies the error of a request to SQS or SNS, or of one entry of a batch. By its [`AwsFailureKind`], the
+//! destination chooses an outcome, and the source and the operator's commands decide whether to retry.
 
 use std::error::Error;
 
@@ -29,7 +29,7 @@ const CREDENTIALS_CODES: [&str; 12] = [
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum AwsFailureKind {
     /// The queue or topic does not exist.
     Missing,
     /// The topic exists, and has no subscription.
@@ -52,13 +52,13 @@ pub(crate) enum Kind {
 
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{text}")]
-pub(crate) struct Failure {
-    pub kind: Kind,
+pub(crate) struct AwsFailure {
+    pub kind: AwsFailureKind,
     pub text: String,
 }
 
-impl Failure {
-    pub fn new(kind: Kind, text: impl Into<String>) -> Self {
+impl AwsFailure {
+    pub fn new(kind: AwsFailureKind, text: impl Into<String>) -> Self {
         let printable = |character: char| if character.is_control() { ' ' } else { character };
         Self { kind, text: text.into().chars().map(printable).take(TEXT_CHARS_MAX).collect() }
     }
@@ -68,22 +68,26 @@ impl Failure {
             let status = response.raw().status().as_u16();
             return match (error.code(), status) {
                 (Some(code), _) => Self::of_code(code, error.message(), (400..500).contains(&status)),
-                (None, 429) => Self::new(Kind::Throttled, "HTTP status 429"),
+                (None, 429) => Self::new(AwsFailureKind::Throttled, "HTTP status 429"),
                 // Such a response comes from a proxy or from a wrong endpoint, and says nothing about a message.
-                (None, _) => {
-                    Self::new(Kind::Server, format!("HTTP status {status} without an AWS error code"))
-                }
+                (None, _) => Self::new(
+                    AwsFailureKind::Server,
+                    format!("HTTP status {status} without an AWS error code"),
+                ),
             };
         }
         let causes: Vec<_> = std::iter::successors(error.source(), |&cause| cause.source()).collect();
         let root = causes.last().map_or_else(|| error.to_string(), ToString::to_string);
         if causes.iter().any(|cause| cause.is::<CredentialsError>()) {
-            return Self::new(Kind::Credentials, format!("no AWS credentials; {CREDENTIALS_ADVICE}: {root}"));
+            return Self::new(
+                AwsFailureKind::Credentials,
+                format!("no AWS credentials; {CREDENTIALS_ADVICE}: {root}"),
+            );
         }
         if causes.iter().any(|cause| cause.downcast_ref().is_some_and(HttpError::is_connect)) {
-            return Self::new(Kind::NotSent, format!("cannot connect: {root}"));
+            return Self::new(AwsFailureKind::NotSent, format!("cannot connect: {root}"));
         }
-        Self::new(Kind::Lost, root)
+        Self::new(AwsFailureKind::Lost, root)
     }
 
     /// Classifies an error code of the service. SQS has two spellings of most codes, one for each protocol.
@@ -92,40 +96,53 @@ impl Failure {
         if CREDENTIALS_CODES.contains(&name) {
             // The message for a wrong signature quotes the signed headers, which include the session token.
             return Self::new(
-                Kind::Credentials,
+                AwsFailureKind::Credentials,
                 format!("AWS rejects the credentials ({code}): {CREDENTIALS_ADVICE}"),
             );
         }
         let kind = match name {
-            "NonExistentQueue" | "QueueDoesNotExist" | "NotFound" => Kind::Missing,
-            _ if name.contains("Throttl") || name == "OverLimit" => Kind::Throttled,
-            "AccessDenied" | "AuthorizationError" | "NotAuthorized" => Kind::Denied,
+            "NonExistentQueue" | "QueueDoesNotExist" | "NotFound" => AwsFailureKind::Missing,
+            _ if name.contains("Throttl") || name == "OverLimit" => AwsFailureKind::Throttled,
+            "AccessDenied" | "AuthorizationError" | "NotAuthorized" => AwsFailureKind::Denied,
             _ if name.to_ascii_lowercase().starts_with("kms") => {
                 // The advice comes first, because the service's message is long and may be cut.
                 return Self::new(
-                    Kind::Denied,
+                    AwsFailureKind::Denied,
                     format!("{code}: {KMS_ADVICE}: {}", message.unwrap_or_default()),
                 );
             }
-            "RequestTimeout" => Kind::Server,
-            _ if is_sender_fault => Kind::Invalid,
-            _ => Kind::Server,
+            "RequestTimeout" => AwsFailureKind::Server,
+            _ if is_sender_fault => AwsFailureKind::Invalid,
+            _ => AwsFailureKind::Server,
         };
         Self::new(kind, message.map_or_else(|| code.to_owned(), |message| format!("{code}: {message}")))
     }
 
     /// Returns whether every request would fail in this way, whatever its queue or topic.
     pub const fn is_outage(&self) -> bool {
-        matches!(self.kind, Kind::Credentials | Kind::NotSent | Kind::Lost | Kind::TimedOut)
+        matches!(
+            self.kind,
+            AwsFailureKind::Credentials
+                | AwsFailureKind::NotSent
+                | AwsFailureKind::Lost
+                | AwsFailureKind::TimedOut
+        )
     }
 
     /// Returns whether the service is down or overloaded. Unlike [`Self::is_transient`], this excludes a refused login.
     pub const fn is_unavailable(&self) -> bool {
-        matches!(self.kind, Kind::Throttled | Kind::Server | Kind::NotSent | Kind::Lost | Kind::TimedOut)
+        matches!(
+            self.kind,
+            AwsFailureKind::Throttled
+                | AwsFailureKind::Server
+                | AwsFailureKind::NotSent
+                | AwsFailureKind::Lost
+                | AwsFailureKind::TimedOut
+        )
     }
 
     /// Returns whether the same request may succeed soon.
     pub const fn is_transient(&self) -> bool {
-        !matches!(self.kind, Kind::Missing | Kind::Denied | Kind::Invalid)
+        !matches!(self.kind, AwsFailureKind::Missing | AwsFailureKind::Denied | AwsFailureKind::Invalid)
     }
 }

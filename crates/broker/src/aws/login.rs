@@ -17,7 +17,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use consign_socket::url::encode;
 
 use super::connection::REQUEST_TIMEOUT;
-use super::credentials::Provider;
+use super::credentials::CredentialChain;
 
 /// The longest lifetime that RDS and MSK accept.
 const TOKEN_LIFETIME: Duration = Duration::from_mins(15);
@@ -87,7 +87,7 @@ fn presign(
 }
 
 /// The credentials of one region, or why there are none. It is empty until the first load has ended.
-struct Latest {
+struct LatestCredentials {
     credentials: Mutex<Option<Result<Credentials, String>>>,
     loaded: Condvar,
     /// Callers wait for the first load only until this time, so that a silent provider does not block each login
@@ -96,11 +96,11 @@ struct Latest {
 }
 
 fn current_credentials(region: &str) -> io::Result<Credentials> {
-    static REGIONS: Mutex<BTreeMap<String, Arc<Latest>>> = Mutex::new(BTreeMap::new());
+    static REGIONS: Mutex<BTreeMap<String, Arc<LatestCredentials>>> = Mutex::new(BTreeMap::new());
     let mut regions = REGIONS.lock().unwrap_or_else(PoisonError::into_inner);
     if !regions.contains_key(region) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let latest = Arc::new(Latest {
+        let latest = Arc::new(LatestCredentials {
             credentials: Mutex::new(None),
             loaded: Condvar::new(),
             wait_until: Instant::now() + REQUEST_TIMEOUT,
@@ -123,8 +123,8 @@ fn current_credentials(region: &str) -> io::Result<Credentials> {
         .map_err(io::Error::other)
 }
 
-async fn reload_forever(region: String, latest: Arc<Latest>) {
-    let provider = Provider::new(&region);
+async fn reload_forever(region: String, latest: Arc<LatestCredentials>) {
+    let provider = CredentialChain::new(&region);
     let mut was_failing = false;
     loop {
         let loaded = match tokio::time::timeout(REQUEST_TIMEOUT, provider.provide_credentials()).await {

@@ -182,7 +182,7 @@ pub(super) fn decode(queue: &str, received: aws_sdk_sqs::types::Message) -> Mess
             value.string_value.or_else(|| value.binary_value.map(|bytes| binary_text(bytes.as_ref())))?,
         ))
     });
-    let mut raw = Incoming {
+    let mut raw = IncomingMessage {
         id: received.message_id,
         headers: attributes.collect(),
         body: received.body.unwrap_or_default(),
@@ -223,14 +223,14 @@ pub(super) fn decode(queue: &str, received: aws_sdk_sqs::types::Message) -> Mess
     message
 }
 
-struct Incoming {
+struct IncomingMessage {
     /// The id that SQS or SNS gave the message.
     id: Option<String>,
     headers: BTreeMap<String, String>,
     body: String,
 }
 
-impl Incoming {
+impl IncomingMessage {
     /// Replaces the JSON envelope of a subscription without raw message delivery by its content.
     fn unwrap_notification(&mut self) {
         if !self.body.contains("\"TopicArn\"") {

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use self::driver::{Command, Driver, Limits, Settlement};
 use self::requests::QueueClient;
-use super::connection::Client;
+use super::connection::AwsClient;
 use super::{ConnectOptions, Queue};
 
 /// How long `close` waits for SQS to confirm the last settlements.
@@ -38,7 +38,7 @@ impl SqsSource {
         prefetch: NonZeroU16,
         held_bytes: usize,
     ) -> Self {
-        let client = QueueClient::new(Client::new(connect).await, queue);
+        let client = QueueClient::new(AwsClient::new(connect).await, queue);
         let (delivery_sender, deliveries) = mpsc::unbounded_channel();
         let (commands, command_receiver) = mpsc::unbounded_channel();
         let failure = SourceFailure::default();

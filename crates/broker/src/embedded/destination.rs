@@ -11,21 +11,21 @@ use consign_core::ports::{Destination, PublishMode, Readiness};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
-use super::Shared;
-use super::writer::{Command, PublishCommand};
+use super::SharedQueueFile;
+use super::writer::{PublishCommand, WriterCommand};
 use crate::envelope;
 use crate::internal::WireMessage;
 
 /// A destination whose route keys are topics of the embedded queue.
 #[derive(Clone, Debug)]
 pub struct EmbeddedDestination {
-    shared: Arc<Shared>,
+    shared: Arc<SharedQueueFile>,
     origin: Instant,
     source: Arc<str>,
 }
 
 impl EmbeddedDestination {
-    pub(super) fn new(shared: Arc<Shared>, origin: Instant, source: Arc<str>) -> Self {
+    pub(super) fn new(shared: Arc<SharedQueueFile>, origin: Instant, source: Arc<str>) -> Self {
         Self { shared, origin, source }
     }
 }
@@ -42,7 +42,7 @@ impl Destination for EmbeddedDestination {
         // the call is first, the writer skips the message, so the publish certainly had no effect.
         let decided = Arc::new(AtomicBool::new(false));
         let (answer, answered) = oneshot::channel();
-        let command = Command::Publish(PublishCommand {
+        let command = WriterCommand::Publish(PublishCommand {
             event: publish.event,
             topic: publish.route.key,
             source: Arc::clone(&self.source),

@@ -12,8 +12,8 @@ use consign_core::ports::{Source, SourceFailure};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::time::{Instant, timeout};
 
-use super::writer::{ClaimCommand, Command, Leased, LeasedId, SettleTo};
-use super::{QueueError, Shared};
+use super::writer::{ClaimCommand, LeasedId, LeasedMessage, SettleTo, WriterCommand};
+use super::{QueueError, SharedQueueFile};
 
 /// Poll interval after the first empty claim. The interval doubles with each further empty claim.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(5);
@@ -34,7 +34,7 @@ pub struct SourceOptions {
 /// A source that consumes from one embedded queue.
 #[derive(Debug)]
 pub struct EmbeddedSource {
-    shared: Arc<Shared>,
+    shared: Arc<SharedQueueFile>,
     options: SourceOptions,
     /// One permit for each delivery that may be unacknowledged.
     slots: Arc<Semaphore>,
@@ -53,7 +53,7 @@ pub struct EmbeddedSource {
 /// A claimed message that has not been handed out yet.
 #[derive(Debug)]
 struct Buffered {
-    leased: Leased,
+    leased: LeasedMessage,
     receipt: EmbeddedReceipt,
     /// The time at which half of the lease has elapsed.
     stale_at: Instant,
@@ -65,13 +65,13 @@ struct PendingClaim {
     token: Arc<str>,
     requested_at: Instant,
     slots: OwnedSemaphorePermit,
-    answer: oneshot::Receiver<Result<Vec<Leased>, QueueError>>,
+    answer: oneshot::Receiver<Result<Vec<LeasedMessage>, QueueError>>,
 }
 
 /// The receipt of a leased message. If it is dropped, the message is redelivered when the lease expires.
 #[derive(Debug)]
 pub struct EmbeddedReceipt {
-    shared: Arc<Shared>,
+    shared: Arc<SharedQueueFile>,
     message: LeasedId,
     _slot: Option<OwnedSemaphorePermit>,
     _bytes: Option<OwnedSemaphorePermit>,
@@ -81,7 +81,7 @@ pub struct EmbeddedReceipt {
 const BYTE_BUDGET_MAX: usize = u32::MAX as usize;
 
 impl EmbeddedSource {
-    pub(super) fn new(shared: Arc<Shared>, options: SourceOptions) -> Self {
+    pub(super) fn new(shared: Arc<SharedQueueFile>, options: SourceOptions) -> Self {
         let slots = Arc::new(Semaphore::new(usize::from(options.prefetch.max(1))));
         let arrivals = shared.arrivals.subscribe();
         Self {
@@ -167,7 +167,7 @@ impl EmbeddedSource {
         let (sender, answer) = oneshot::channel();
         let token: Arc<str> = fresh_token().into();
         let requested_at = Instant::now();
-        send_permit.send(Command::Claim(ClaimCommand {
+        send_permit.send(WriterCommand::Claim(ClaimCommand {
             queue: self.options.queue.clone(),
             limit,
             bytes_max,
@@ -179,7 +179,7 @@ impl EmbeddedSource {
     }
 
     /// Buffers the claimed messages, and gives each receipt its permits. Returns whether there were any.
-    fn accept(&mut self, mut claim: PendingClaim, leased: Vec<Leased>) -> bool {
+    fn accept(&mut self, mut claim: PendingClaim, leased: Vec<LeasedMessage>) -> bool {
         let stale_at = claim.requested_at + self.options.lease / 2;
         let found = !leased.is_empty();
         for leased in leased {
@@ -256,7 +256,7 @@ impl Drop for EmbeddedSource {
 impl EmbeddedReceipt {
     async fn settle(self, to: SettleTo) -> Result<(), ReceiptLost> {
         let Self { shared, message, _slot, _bytes } = self;
-        match shared.request(|answer| Command::Settle { message, to, answer }).await {
+        match shared.request(|answer| WriterCommand::Settle { message, to, answer }).await {
             Ok(Ok(true)) => Ok(()),
             Ok(Ok(false)) => {
                 Err(ReceiptLost("the lease expired and another consumer claimed the message".to_owned()))
@@ -268,7 +268,7 @@ impl EmbeddedReceipt {
     /// Releases the message without waiting. If the writer's channel is full, the lease expires instead.
     fn release(self) {
         let (answer, _) = oneshot::channel();
-        let release = Command::Settle { message: self.message, to: SettleTo::Released, answer };
+        let release = WriterCommand::Settle { message: self.message, to: SettleTo::Released, answer };
         let _ = self.shared.commands.try_send(release);
     }
 }
@@ -283,7 +283,7 @@ impl Receipt for EmbeddedReceipt {
     }
 }
 
-fn message(leased: Leased, queue: &str) -> Message {
+fn message(leased: LeasedMessage, queue: &str) -> Message {
     let headers: Result<Vec<(String, String)>, _> = serde_json::from_str(&leased.headers);
     let undecodable =
         headers.as_ref().err().map(|error| format!("the headers are not a list of string pairs: {error}"));

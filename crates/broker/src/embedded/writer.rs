@@ -1,6 +1,6 @@
 //! The task that makes all changes to the embedded broker's SQLite file.
 //!
-//! Publishers and consumers send it [`Command`]s. It runs all waiting commands in one `BEGIN IMMEDIATE`
+//! Publishers and consumers send it [`WriterCommand`]s. It runs all waiting commands in one `BEGIN IMMEDIATE`
 //! transaction, and replies after COMMIT. The task is never aborted, so a transaction is never interrupted.
 
 use std::path::{Path, PathBuf};
@@ -27,7 +27,7 @@ const BATCH_MAX: usize = 256;
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
-pub(super) enum Command {
+pub(super) enum WriterCommand {
     Publish(PublishCommand),
     /// Answers `false` if the lease token is no longer valid.
     Settle {
@@ -66,7 +66,7 @@ pub(super) struct ClaimCommand {
     /// The duration of the lease.
     pub length: Duration,
     pub token: Arc<str>,
-    pub answer: oneshot::Sender<Result<Vec<Leased>, QueueError>>,
+    pub answer: oneshot::Sender<Result<Vec<LeasedMessage>, QueueError>>,
 }
 
 /// A claimed message's row id, and the token of its lease.
@@ -87,7 +87,7 @@ pub(super) enum SettleTo {
 
 /// A message that a claim returned.
 #[derive(Debug)]
-pub(super) struct Leased {
+pub(super) struct LeasedMessage {
     pub id: i64,
     pub message_id: String,
     pub message_type: String,
@@ -97,10 +97,10 @@ pub(super) struct Leased {
 }
 
 /// A reply that is sent after COMMIT.
-enum Answer {
+enum PendingReply {
     Publish(oneshot::Sender<Outcome>, Outcome),
     Settle(oneshot::Sender<Result<bool, QueueError>>, bool),
-    Claim(oneshot::Sender<Result<Vec<Leased>, QueueError>>, Vec<Leased>),
+    Claim(oneshot::Sender<Result<Vec<LeasedMessage>, QueueError>>, Vec<LeasedMessage>),
     Declare(oneshot::Sender<Result<(), QueueError>>),
     Count(oneshot::Sender<Result<Vec<QueueCounts>, QueueError>>, Vec<QueueCounts>),
 }
@@ -111,19 +111,19 @@ enum BatchError {
     CommitUnknown(String),
 }
 
-pub(super) struct Writer {
+pub(super) struct QueueWriter {
     path: PathBuf,
-    commands: mpsc::Receiver<Command>,
+    commands: mpsc::Receiver<WriterCommand>,
     readiness: watch::Sender<Readiness>,
     /// Incremented when messages become available, which wakes the consumers.
     arrivals: watch::Sender<u64>,
     connection: Option<SqliteConnection>,
 }
 
-impl Writer {
+impl QueueWriter {
     pub async fn open(
         path: &Path,
-        commands: mpsc::Receiver<Command>,
+        commands: mpsc::Receiver<WriterCommand>,
         readiness: watch::Sender<Readiness>,
         arrivals: watch::Sender<u64>,
     ) -> Result<Self, QueueError> {
@@ -164,22 +164,25 @@ impl Writer {
 
     /// Serves counts and empty claims without the write lock, and returns the remaining commands. A batch
     /// that contains a write needs the lock anyway and is returned unchanged.
-    async fn serve_reads(&mut self, batch: Vec<Command>) -> Vec<Command> {
-        if batch.iter().any(|command| !matches!(command, Command::Claim(_) | Command::Count { .. })) {
+    async fn serve_reads(&mut self, batch: Vec<WriterCommand>) -> Vec<WriterCommand> {
+        if batch
+            .iter()
+            .any(|command| !matches!(command, WriterCommand::Claim(_) | WriterCommand::Count { .. }))
+        {
             return batch;
         }
         let mut writes = Vec::with_capacity(batch.len());
         for command in batch {
             match command {
-                Command::Count { answer } => {
+                WriterCommand::Count { answer } => {
                     let counted = match self.connection().await {
                         Ok(connection) => count(connection).await,
                         Err(error) => Err(error),
                     };
                     let _ = answer.send(counted.map_err(|error| unavailable_error(&self.path, &error)));
                 }
-                Command::Claim(claim) => match self.has_claimable(&claim.queue).await {
-                    Ok(true) => writes.push(Command::Claim(claim)),
+                WriterCommand::Claim(claim) => match self.has_claimable(&claim.queue).await {
+                    Ok(true) => writes.push(WriterCommand::Claim(claim)),
                     Ok(false) => drop(claim.answer.send(Ok(Vec::new()))),
                     Err(error) => drop(claim.answer.send(Err(unavailable_error(&self.path, &error)))),
                 },
@@ -195,7 +198,7 @@ impl Writer {
     }
 
     /// Runs a batch in one transaction, replies to each command, and reports whether the file is available.
-    async fn serve(&mut self, batch: Vec<Command>) {
+    async fn serve(&mut self, batch: Vec<WriterCommand>) {
         let mut not_run = batch.into_iter();
         let mut answers = Vec::with_capacity(not_run.len());
         match self.transact(&mut not_run, &mut answers).await {
@@ -206,7 +209,7 @@ impl Writer {
                 if arrived {
                     self.arrivals.send_modify(|count| *count += 1);
                 }
-                answers.into_iter().for_each(Answer::committed);
+                answers.into_iter().for_each(PendingReply::committed);
             }
             Err(failure) => {
                 let (BatchError::RolledBack(reason) | BatchError::CommitUnknown(reason)) = &failure;
@@ -232,8 +235,8 @@ impl Writer {
     /// has the commands that did not run.
     async fn transact(
         &mut self,
-        batch: &mut impl Iterator<Item = Command>,
-        answers: &mut Vec<Answer>,
+        batch: &mut impl Iterator<Item = WriterCommand>,
+        answers: &mut Vec<PendingReply>,
     ) -> Result<bool, BatchError> {
         let rolled_back = |error: sqlx::Error| BatchError::RolledBack(error.to_string());
         let connection = self.connection().await.map_err(rolled_back)?;
@@ -268,11 +271,11 @@ impl Writer {
 /// caller must roll back; the command's reply is already in `answers`.
 async fn run(
     connection: &mut SqliteConnection,
-    command: Command,
-    answers: &mut Vec<Answer>,
+    command: WriterCommand,
+    answers: &mut Vec<PendingReply>,
 ) -> Result<bool, sqlx::Error> {
     match command {
-        Command::Publish(publish) => {
+        WriterCommand::Publish(publish) => {
             if publish.decided.swap(true, Ordering::AcqRel) {
                 return Ok(false);
             }
@@ -287,16 +290,16 @@ async fn run(
             };
 
             let arrived = matches!(outcome, Outcome::Confirmed(_));
-            answers.push(Answer::Publish(publish.answer, outcome));
+            answers.push(PendingReply::Publish(publish.answer, outcome));
             failure.map_or(Ok(arrived), Err)
         }
-        Command::Settle { message, to, answer } => {
+        WriterCommand::Settle { message, to, answer } => {
             let settled = settle(connection, &message, to).await;
             let had_lease = *settled.as_ref().unwrap_or(&false);
-            answers.push(Answer::Settle(answer, had_lease));
+            answers.push(PendingReply::Settle(answer, had_lease));
             settled.map(|had_lease| had_lease && !matches!(to, SettleTo::Acknowledged))
         }
-        Command::Claim(request) => {
+        WriterCommand::Claim(request) => {
             if request.answer.is_closed() {
                 return Ok(false);
             }
@@ -304,20 +307,20 @@ async fn run(
                 Ok(leased) => (leased, None),
                 Err(error) => (Vec::new(), Some(error)),
             };
-            answers.push(Answer::Claim(request.answer, leased));
+            answers.push(PendingReply::Claim(request.answer, leased));
             failure.map_or(Ok(false), Err)
         }
-        Command::Declare { queue, topics, answer } => {
+        WriterCommand::Declare { queue, topics, answer } => {
             let declared = declare(connection, &queue, &topics).await;
-            answers.push(Answer::Declare(answer));
+            answers.push(PendingReply::Declare(answer));
             declared.map(|()| false)
         }
-        Command::Count { answer } => {
+        WriterCommand::Count { answer } => {
             let (counts, failure) = match count(connection).await {
                 Ok(counts) => (counts, None),
                 Err(error) => (Vec::new(), Some(error)),
             };
-            answers.push(Answer::Count(answer, counts));
+            answers.push(PendingReply::Count(answer, counts));
             failure.map_or(Ok(false), Err)
         }
     }
@@ -360,7 +363,10 @@ async fn settle(
     Ok(query.execute(connection).await?.rows_affected() == 1)
 }
 
-async fn claim(connection: &mut SqliteConnection, claim: &ClaimCommand) -> Result<Vec<Leased>, sqlx::Error> {
+async fn claim(
+    connection: &mut SqliteConnection,
+    claim: &ClaimCommand,
+) -> Result<Vec<LeasedMessage>, sqlx::Error> {
     let rows = sqlx::query(statement::CLAIM)
         .bind(&claim.queue)
         .bind(&*claim.token)
@@ -372,7 +378,7 @@ async fn claim(connection: &mut SqliteConnection, claim: &ClaimCommand) -> Resul
     let mut leased = rows
         .iter()
         .map(|row| {
-            Ok(Leased {
+            Ok(LeasedMessage {
                 id: row.try_get(0)?,
                 message_id: row.try_get(1)?,
                 message_type: row.try_get(2)?,
@@ -433,7 +439,7 @@ fn refused(reason: &str) -> Outcome {
     Outcome::Refused { reason: format!("the queue file is unavailable: {reason}"), retry_after: None }
 }
 
-impl Answer {
+impl PendingReply {
     /// Sends the reply after a successful COMMIT. If the caller of a claim has stopped waiting, the claimed
     /// messages are redelivered when their leases expire.
     fn committed(self) {
@@ -472,7 +478,7 @@ impl Answer {
     }
 }
 
-impl Command {
+impl WriterCommand {
     /// Replies with an error because the transaction failed before this command ran.
     fn failed(self, path: &Path, reason: &str) {
         let error = || QueueError::Unavailable { path: path.to_owned(), reason: reason.to_owned() };

@@ -7,12 +7,12 @@ use consign_core::json::Json;
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 use hyper::header::CONTENT_ENCODING;
 
-use super::connection::Response;
+use super::connection::HttpResponse;
 
 /// Maximum size of a body that is parsed, both before and after decompression.
 pub(super) const BODY_BYTES_MAX: usize = 1 << 20;
 
-impl Response {
+impl HttpResponse {
     /// Decodes gzip and deflate, which some servers apply even though the request asks for `identity`.
     pub(super) fn decompress(&mut self) {
         let inflate = |decoder: &mut dyn Read| {
@@ -76,7 +76,7 @@ impl Response {
         }
     }
 
-    /// Like [`Response::reference`], but logs a warning instead of returning an error.
+    /// Like [`HttpResponse::reference`], but logs a warning instead of returning an error.
     pub(super) fn expected_reference(&self, pointer: &str) -> Option<String> {
         let warn = |cause: &String| {
             tracing::warn!(

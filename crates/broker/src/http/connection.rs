@@ -1,7 +1,7 @@
 //! HTTP/1.1 connections that track whether a request was written, and block writes after its deadline.
 //!
 //! A `Host` checks the provider's addresses, connects directly or through a proxy, and pools idle
-//! connections. Each `Connection` has a `Gate` between hyper and the socket. The gate lets bytes through
+//! connections. Each `HttpConnection` has a `WriteGate` between hyper and the socket. The gate lets bytes through
 //! only until the request's deadline, and records whether any passed. So a failure can be classified as
 //! "nothing was sent", which is safe to retry, or as "the provider may have the request".
 
@@ -30,7 +30,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::body::BODY_BYTES_MAX;
 use super::guard::{self, Network};
 use super::proxy::{Proxy, Selected};
-use super::request::Request;
+use super::request::HttpRequest;
 use super::{Options, Url};
 
 /// Maximum idle time of a pooled connection. Node.js and Apache close idle connections after five seconds.
@@ -42,7 +42,7 @@ const HEADERS_MAX: usize = 1000;
 const READY_WITHIN: Duration = Duration::from_millis(100);
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Failure {
+pub(super) enum ExchangeFailure {
     /// The address guard forbids the connection.
     #[error("{0}")]
     Forbidden(String),
@@ -60,7 +60,7 @@ pub(super) enum Failure {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Response {
+pub(super) struct HttpResponse {
     pub status: u16,
     pub headers: HeaderMap,
     pub body: Vec<u8>,
@@ -68,7 +68,7 @@ pub(super) struct Response {
     pub complete: bool,
 }
 
-impl Response {
+impl HttpResponse {
     /// Returns how long the response was cached (RFC 9111, section 5.1). The largest `Age` value applies.
     pub fn age(&self) -> Duration {
         let lists = self.headers.get_all(AGE).iter().filter_map(|value| value.to_str().ok());
@@ -89,7 +89,7 @@ pub(super) struct Host {
     /// Whether the proxy alone resolves host names, so that their addresses are not checked here.
     trusts_proxy: bool,
     /// The pooled connections, each with the time since which it has been idle.
-    idle: Mutex<Vec<(Instant, Connection)>>,
+    idle: Mutex<Vec<(Instant, HttpConnection)>>,
     /// The addresses at which a request got no response, latest last. They are tried after all others, because
     /// without TLS no handshake shows that a server is silent.
     unresponsive: Mutex<Vec<SocketAddr>>,
@@ -112,7 +112,7 @@ impl Host {
     }
 
     /// Takes the most recently used connection from the pool, and discards the expired and closed ones.
-    pub fn idle(&self) -> Option<Connection> {
+    pub fn idle(&self) -> Option<HttpConnection> {
         let mut idle = lock(&self.idle);
         idle.retain(|(since, connection)| {
             since.elapsed() < IDLE_MAX
@@ -123,18 +123,18 @@ impl Host {
     }
 
     /// Returns a connection to the pool.
-    pub fn keep(&self, connection: Connection) {
+    pub fn keep(&self, connection: HttpConnection) {
         lock(&self.idle).push((Instant::now(), connection));
     }
 
     /// Sends the request by `deadline`, and waits for the response until `deadline + grace`.
     pub async fn exchange(
         &self,
-        connection: &mut Connection,
-        request: Request,
+        connection: &mut HttpConnection,
+        request: HttpRequest,
         deadline: Instant,
         grace: Duration,
-    ) -> Result<Response, Failure> {
+    ) -> Result<HttpResponse, ExchangeFailure> {
         connection.exchange(request, deadline, grace).await.inspect_err(|_| {
             let mut unresponsive = lock(&self.unresponsive);
             unresponsive.retain(|address| *address != connection.peer);
@@ -144,7 +144,7 @@ impl Host {
 
     /// Opens a new connection by `until`: resolves the name, checks the addresses, connects to the provider
     /// or its proxy, and starts TLS. Sends no byte of a request.
-    pub async fn connect(&self, until: Instant) -> Result<Connection, Failure> {
+    pub async fn connect(&self, until: Instant) -> Result<HttpConnection, ExchangeFailure> {
         let mut route = self.url.to_string();
         let connecting = async {
             let (mut addresses, proxy) = self.route(self.resolve().await?)?;
@@ -154,7 +154,9 @@ impl Host {
                 // Without TLS, the proxy receives the request in the clear, so it must be allowed too.
                 if !self.url.encrypted {
                     addresses = self.allowed_addresses(addresses).map_err(|why| {
-                        Failure::Forbidden(format!("cannot use {proxy}: {why}, or list the host in NO_PROXY"))
+                        ExchangeFailure::Forbidden(format!(
+                            "cannot use {proxy}: {why}, or list the host in NO_PROXY"
+                        ))
                     })?;
                 }
             }
@@ -163,7 +165,7 @@ impl Host {
         let connected = timeout_at(until, connecting).await;
         connected.unwrap_or_else(|_| Err(unsent_failure("timed out while connecting"))).map_err(|failure| {
             match failure {
-                Failure::Unsent(why) => Failure::Unsent(format!("{route}: {why}")),
+                ExchangeFailure::Unsent(why) => ExchangeFailure::Unsent(format!("{route}: {why}")),
                 other => other,
             }
         })
@@ -175,7 +177,7 @@ impl Host {
         mut addresses: Vec<SocketAddr>,
         proxy: Option<&Proxy>,
         route: &str,
-    ) -> Result<Connection, Failure> {
+    ) -> Result<HttpConnection, ExchangeFailure> {
         {
             let mut unresponsive = lock(&self.unresponsive);
             unresponsive.retain(|address| addresses.contains(address));
@@ -190,10 +192,10 @@ impl Host {
         mut stream: TcpStream,
         proxy: Option<&Proxy>,
         route: &str,
-    ) -> Result<Connection, Failure> {
+    ) -> Result<HttpConnection, ExchangeFailure> {
         let peer = stream.peer_addr().map_err(unsent_failure)?;
         // With TLS, a proxy only provides a tunnel. Without TLS, it reads and forwards each request.
-        let (stream, forward): (Box<dyn Stream>, _) = match &self.tls {
+        let (stream, forward): (Box<dyn HttpStream>, _) = match &self.tls {
             Some(tls) => {
                 if let Some(proxy) = proxy {
                     proxy.tunnel(&mut stream, &self.url).await.map_err(unsent_failure)?;
@@ -202,11 +204,11 @@ impl Host {
             }
             None => (Box::new(stream), proxy.map(|proxy| (proxy.clone(), self.url.clone()))),
         };
-        Connection::start_on_stream(stream, peer, route.to_owned(), forward).await.map_err(unsent_failure)
+        HttpConnection::start_on_stream(stream, peer, route.to_owned(), forward).await.map_err(unsent_failure)
     }
 
     /// Returns the provider's addresses, or none if a trusted proxy resolves its name.
-    async fn resolve(&self) -> Result<Vec<SocketAddr>, Failure> {
+    async fn resolve(&self) -> Result<Vec<SocketAddr>, ExchangeFailure> {
         let host = self.url.address().0.to_ascii_lowercase();
         let is_local = host.trim_end_matches('.').rsplit('.').next() == Some("localhost");
         let is_for_proxy = self.proxy.is_some() && !is_local && host.parse::<IpAddr>().is_err();
@@ -225,14 +227,17 @@ impl Host {
 
     /// Checks the provider's addresses. Returns the allowed ones, and the proxy unless the provider is on
     /// this machine.
-    pub fn route(&self, addresses: Vec<SocketAddr>) -> Result<(Vec<SocketAddr>, Option<&Proxy>), Failure> {
+    pub fn route(
+        &self,
+        addresses: Vec<SocketAddr>,
+    ) -> Result<(Vec<SocketAddr>, Option<&Proxy>), ExchangeFailure> {
         let is_local = |address: IpAddr| address.is_loopback() || address.is_unspecified();
         let is_remote = addresses.is_empty() || !addresses.iter().all(|it| is_local(it.ip().to_canonical()));
         let Some(proxy) = self.proxy.as_ref().filter(|_| is_remote) else {
-            return Ok((self.allowed_addresses(addresses).map_err(Failure::Forbidden)?, None));
+            return Ok((self.allowed_addresses(addresses).map_err(ExchangeFailure::Forbidden)?, None));
         };
         // The proxy may choose any of the addresses.
-        addresses.iter().try_for_each(|address| self.check(address)).map_err(Failure::Forbidden)?;
+        addresses.iter().try_for_each(|address| self.check(address)).map_err(ExchangeFailure::Forbidden)?;
         Ok((addresses, Some(proxy.as_ref().map_err(unsent_failure)?)))
     }
 
@@ -248,12 +253,12 @@ impl Host {
     }
 }
 
-fn unsent_failure(why: impl Display) -> Failure {
-    Failure::Unsent(why.to_string())
+fn unsent_failure(why: impl Display) -> ExchangeFailure {
+    ExchangeFailure::Unsent(why.to_string())
 }
 
 #[derive(Debug)]
-pub(super) struct Connection {
+pub(super) struct HttpConnection {
     /// The provider's host and the proxy, for messages.
     pub route: String,
     /// Set if a proxy reads the requests and forwards them to this URL, which is the case without TLS.
@@ -261,13 +266,13 @@ pub(super) struct Connection {
     peer: SocketAddr,
     opened: Instant,
     sender: SendRequest<Full<Bytes>>,
-    gate: Arc<Mutex<Gate>>,
+    gate: Arc<Mutex<WriteGate>>,
     _driver: JoinSet<hyper::Result<()>>,
 }
 
 /// The state that a connection shares with its `Gated` stream.
 #[derive(Debug, Default)]
-struct Gate {
+struct WriteGate {
     /// Writes fail from this time on, and always while it is `None`.
     open_until: Option<Instant>,
     /// Whether any byte of the current request may have been written.
@@ -276,9 +281,9 @@ struct Gate {
     turned_away: bool,
 }
 
-impl Connection {
+impl HttpConnection {
     async fn start_on_stream(
-        stream: Box<dyn Stream>,
+        stream: Box<dyn HttpStream>,
         peer: SocketAddr,
         route: String,
         forward: Option<(Proxy, Url)>,
@@ -304,10 +309,10 @@ impl Connection {
 
     async fn exchange(
         &mut self,
-        mut request: Request,
+        mut request: HttpRequest,
         deadline: Instant,
         grace: Duration,
-    ) -> Result<Response, Failure> {
+    ) -> Result<HttpResponse, ExchangeFailure> {
         if let Some((proxy, url)) = &self.forward {
             *request.uri_mut() = url.absolute_target(request.uri());
             request
@@ -324,12 +329,12 @@ impl Connection {
             match timeout_at(deadline + grace, self.sender.send_request(request.map(Full::new))).await {
                 Ok(Ok(response)) => response.into_parts(),
                 Ok(Err(error)) => return Err(self.close_gate(failure(&error))),
-                Err(_) => return Err(self.close_gate(Failure::TimedOut)),
+                Err(_) => return Err(self.close_gate(ExchangeFailure::TimedOut)),
             };
         failpoint::pass("effect.after_head");
 
         let mut response =
-            Response { status: head.status.as_u16(), headers: head.headers, ..Response::default() };
+            HttpResponse { status: head.status.as_u16(), headers: head.headers, ..HttpResponse::default() };
         let reading = async {
             while response.body.len() <= BODY_BYTES_MAX {
                 match body.frame().await {
@@ -352,51 +357,51 @@ impl Connection {
             Some((proxy, _)) if response.status == 407 => Err(unsent_failure(proxy.refusal(407))),
             // The body may be stored, so drop one that repeats the proxy's credentials.
             Some((proxy, _)) if proxy.is_quoted_in(&response.body) => {
-                Ok(Response { body: Vec::new(), complete: false, ..response })
+                Ok(HttpResponse { body: Vec::new(), complete: false, ..response })
             }
             _ => Ok(response),
         }
     }
 
     /// Blocks writes and checks for earlier ones under one lock, so that "nothing was sent" stays true.
-    fn close_gate(&self, failure: Failure) -> Failure {
-        let Gate { wrote, turned_away, .. } = std::mem::take(&mut *lock(&self.gate));
+    fn close_gate(&self, failure: ExchangeFailure) -> ExchangeFailure {
+        let WriteGate { wrote, turned_away, .. } = std::mem::take(&mut *lock(&self.gate));
         match (turned_away, wrote) {
-            (true, _) => Failure::Unsent(
+            (true, _) => ExchangeFailure::Unsent(
                 "the provider rejected the TLS client certificate, or requires one: check \
                      tls_client_cert_file"
                     .into(),
             ),
             (false, true) => failure,
-            (false, false) => Failure::Unsent(failure.to_string()),
+            (false, false) => ExchangeFailure::Unsent(failure.to_string()),
         }
     }
 }
 
 /// Classifies an error of hyper, assuming that the request was sent.
-fn failure(error: &hyper::Error) -> Failure {
+fn failure(error: &hyper::Error) -> ExchangeFailure {
     if error.is_parse() {
-        return Failure::Unreadable(format!(
+        return ExchangeFailure::Unreadable(format!(
             "the head of the response cannot be read ({error}): it must be HTTP/1.1 with at most {HEADERS_MAX} headers and \
              {HEAD_BYTES_MAX} bytes"
         ));
     }
     let cause = std::error::Error::source(error);
-    Failure::Lost(cause.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")))
+    ExchangeFailure::Lost(cause.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")))
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+trait HttpStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> HttpStream for S {}
 
-/// A stream that obeys and updates a `Gate`.
+/// A stream that obeys and updates a `WriteGate`.
 struct Gated {
-    stream: Box<dyn Stream>,
-    gate: Arc<Mutex<Gate>>,
+    stream: Box<dyn HttpStream>,
+    gate: Arc<Mutex<WriteGate>>,
 }
 
 impl AsyncRead for Gated {

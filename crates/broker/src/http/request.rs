@@ -19,7 +19,7 @@ use hyper::header::{
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::value::RawValue;
 
-use super::rules::Receiver;
+use super::rules::ReceiverKind;
 use super::{Credentials, Options, Url, signing, wall_clock};
 use crate::envelope;
 use crate::internal::WireMessage;
@@ -33,7 +33,7 @@ const TYPE_ESCAPES: &AsciiSet = &ATTRIBUTE_ESCAPES.add(b'+');
 /// A longer encoded type is not sent, because servers reject large headers. Any 255 characters fit.
 const TYPE_BYTES_MAX: usize = 4096;
 
-pub(super) type Request = hyper::Request<Bytes>;
+pub(super) type HttpRequest = hyper::Request<Bytes>;
 
 /// How the payload is encoded in the request body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ pub enum Encoding {
 }
 
 /// Builds the parts of the request that do not depend on the idempotency key. Fails if the event is invalid.
-pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> Result<Request, String> {
+pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> Result<HttpRequest, String> {
     let payload = event.payload.clone().unwrap_or_default();
     let (body, media) = match options.encoding {
         // An oversized payload is not parsed. It takes the next arm, and fails the size check below.
@@ -66,7 +66,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
         ));
     }
 
-    let mut request = Request::new(body);
+    let mut request = HttpRequest::new(body);
     *request.method_mut() = Method::POST;
     media.map_or(Ok(()), |media| set(&mut request, CONTENT_TYPE.as_str(), media))?;
     request.headers_mut().insert(CONTENT_LENGTH, bytes.into());
@@ -122,19 +122,19 @@ pub fn preview(options: &Options, name: &DestinationName, event: &Event) -> Resu
 
 /// Adds the URL, credentials, idempotency key and signatures.
 pub(super) fn authorize_and_sign(
-    mut request: Request,
+    mut request: HttpRequest,
     options: &Options,
     credentials: &Credentials,
     event: &Event,
     key: &str,
-) -> Result<Request, String> {
+) -> Result<HttpRequest, String> {
     let (head, _) = get(&options.url, credentials, event, key)?.into_parts();
     *request.uri_mut() = head.uri;
     request.headers_mut().extend(head.headers);
     let quote = if options.key_quoted { "\"" } else { "" };
     set(&mut request, options.key_header.as_str(), &format!("{quote}{key}{quote}"))?;
     // The `webhook-` headers follow the Standard Webhooks specification. A push gets the id even if it is unsigned.
-    if Receiver::of(event, credentials) != Receiver::Provider {
+    if ReceiverKind::of(event, credentials) != ReceiverKind::Provider {
         set(&mut request, "webhook-id", key)?;
     }
     if !credentials.signing.is_empty() {
@@ -153,15 +153,15 @@ pub(super) fn lookup(
     credentials: &Credentials,
     event: &Event,
     key: &str,
-) -> Result<Request, String> {
+) -> Result<HttpRequest, String> {
     let mut request = get(url, credentials, event, key)?;
     request.headers_mut().append(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     Ok(request)
 }
 
 /// Builds a GET request with the URL, the credentials and the headers that all requests share.
-fn get(url: &Url, credentials: &Credentials, event: &Event, key: &str) -> Result<Request, String> {
-    let mut request = Request::default();
+fn get(url: &Url, credentials: &Credentials, event: &Event, key: &str) -> Result<HttpRequest, String> {
+    let mut request = HttpRequest::default();
     *request.uri_mut() = url.target(event, key)?;
     request.headers_mut().extend([
         (HOST, url.host_header()),
@@ -172,7 +172,7 @@ fn get(url: &Url, credentials: &Credentials, event: &Event, key: &str) -> Result
     Ok(request)
 }
 
-fn set(request: &mut Request, name: &str, value: &str) -> Result<(), String> {
+fn set(request: &mut HttpRequest, name: &str, value: &str) -> Result<(), String> {
     let (Ok(header), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) else {
         return Err(format!(
             "the header {name:?} contains a character that HTTP forbids, such as a line break: remove the \

@@ -18,7 +18,7 @@ use consign_core::internal::RETRY_LATER_REMARK;
 use consign_core::json::{Json, unmarked};
 use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 
-use super::connection::Response;
+use super::connection::HttpResponse;
 use super::{Credentials, Options, Url, wall_clock};
 
 /// Default retry delay when the provider is still processing an earlier attempt.
@@ -35,7 +35,7 @@ const REQUEST_IDS: [&str; 5] =
 
 /// Who a request is meant for. That decides which status codes count as this receiver's own answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Receiver {
+pub(super) enum ReceiverKind {
     /// An API, such as a payment provider's.
     Provider,
     /// The receiver of a signed webhook, for which only 2xx is a success (Standard Webhooks, "Delivery success and
@@ -46,7 +46,7 @@ pub(super) enum Receiver {
     Handler,
 }
 
-impl Receiver {
+impl ReceiverKind {
     pub fn of(event: &Event, credentials: &Credentials) -> Self {
         if event.pushed_by().is_some() {
             Self::Handler
@@ -134,7 +134,7 @@ impl Condition {
     }
 }
 
-impl Response {
+impl HttpResponse {
     fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name)?.to_str().ok()
     }
@@ -207,8 +207,8 @@ impl Response {
 /// cannot decide and the default for the status code would be unsafe.
 fn find_matching_rule<'o>(
     options: &'o Options,
-    receiver: Receiver,
-    response: &Response,
+    receiver: ReceiverKind,
+    response: &HttpResponse,
     json: Option<&Json>,
 ) -> Result<Option<&'o AnswerRule>, &'static str> {
     let status = response.status;
@@ -256,13 +256,13 @@ fn find_matching_rule<'o>(
 pub(super) fn interpret(
     options: &Options,
     sent: &Credentials,
-    receiver: Receiver,
-    response: &Response,
+    receiver: ReceiverKind,
+    response: &HttpResponse,
     is_retry: bool,
 ) -> Reply {
     let status = response.status;
     let body = response.json();
-    let is_push = receiver == Receiver::Handler;
+    let is_push = receiver == ReceiverKind::Handler;
     // A push's delay is capped, except with status 500, where it delays only this message.
     let retry_after = response
         .retry_after()
@@ -302,7 +302,7 @@ pub(super) fn interpret(
             return Reply::Open(Outcome::Doubtful { reason: reason(RETRY_LATER_REMARK), again: retry_after });
         }
         (None, _) if receiver.is_success(status) => Meaning::Decided(Verdict::Confirmed),
-        (None, 302 | SEE_OTHER) if receiver != Receiver::Provider && retry_after.is_none() => {
+        (None, 302 | SEE_OTHER) if receiver != ReceiverKind::Provider && retry_after.is_none() => {
             let reason = reason(" (redirects are not followed; check the URL, and exempt it from any login)");
             return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)));
         }
@@ -364,7 +364,7 @@ pub(super) fn interpret(
 impl Lookup {
     /// Interprets the response to a lookup. Returns the answer if the provider executed the call, and `None`
     /// if it has no record of the call. Fails if the response shows neither beyond doubt.
-    pub(super) fn read(&self, response: &Response, bytes_max: usize) -> Result<Option<Answer>, Outcome> {
+    pub(super) fn read(&self, response: &HttpResponse, bytes_max: usize) -> Result<Option<Answer>, Outcome> {
         let body = response.json();
         let holds = |condition: &Condition| condition.holds(response.status, body.as_ref());
         let reference = self.reference.as_deref().and_then(|pointer| response.reference(pointer).ok());

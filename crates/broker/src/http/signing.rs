@@ -10,9 +10,9 @@ use ring::signature::Ed25519KeyPair;
 
 /// A webhook signing key: `whsec_…` for HMAC-SHA256, or `whsk_…` for Ed25519.
 #[derive(Clone)]
-pub struct SigningKey(Arc<Key>);
+pub struct SigningKey(Arc<KeyMaterial>);
 
-enum Key {
+enum KeyMaterial {
     Shared(hmac::Key),
     Private(Ed25519KeyPair),
 }
@@ -26,11 +26,11 @@ impl FromStr for SigningKey {
         let encoded = encoded.replace(['\r', '\n'], "");
         let bytes = STANDARD_NO_PAD.decode(encoded.trim_end_matches('=')).unwrap_or_default();
         let key = match (kind, bytes.len()) {
-            ("whsec", 24..) => Some(Key::Shared(hmac::Key::new(hmac::HMAC_SHA256, &bytes))),
-            ("whsk", 32) => Ed25519KeyPair::from_seed_unchecked(&bytes).ok().map(Key::Private),
-            ("whsk", 64) => {
-                Ed25519KeyPair::from_seed_and_public_key(&bytes[..32], &bytes[32..]).ok().map(Key::Private)
-            }
+            ("whsec", 24..) => Some(KeyMaterial::Shared(hmac::Key::new(hmac::HMAC_SHA256, &bytes))),
+            ("whsk", 32) => Ed25519KeyPair::from_seed_unchecked(&bytes).ok().map(KeyMaterial::Private),
+            ("whsk", 64) => Ed25519KeyPair::from_seed_and_public_key(&bytes[..32], &bytes[32..])
+                .ok()
+                .map(KeyMaterial::Private),
             _ => None,
         };
         key.map(|key| Self(key.into())).ok_or(
@@ -44,8 +44,8 @@ impl FromStr for SigningKey {
 pub(super) fn sign(keys: &[SigningKey], id: &str, seconds: u64, body: &[u8]) -> String {
     let content = [format!("{id}.{seconds}.").as_bytes(), body].concat();
     let signatures = keys.iter().map(|key| match &*key.0 {
-        Key::Shared(key) => format!("v1,{}", STANDARD.encode(hmac::sign(key, &content))),
-        Key::Private(key) => format!("v1a,{}", STANDARD.encode(key.sign(&content))),
+        KeyMaterial::Shared(key) => format!("v1,{}", STANDARD.encode(hmac::sign(key, &content))),
+        KeyMaterial::Private(key) => format!("v1a,{}", STANDARD.encode(key.sign(&content))),
     });
     signatures.collect::<Vec<_>>().join(" ")
 }

@@ -7,7 +7,7 @@ use consign_core::effect::Verdict;
 use consign_core::event::{Aggregate, EventId};
 use consign_core::json::Json;
 
-use super::connection::Response;
+use super::connection::HttpResponse;
 use super::*;
 
 pub(super) fn options(url: &str) -> Options {
@@ -28,7 +28,7 @@ pub(super) fn event(aggregate: &str, payload: &str) -> Event {
     }
 }
 
-pub(super) fn sealed(options: &Options, event: &Event) -> Result<Request, String> {
+pub(super) fn sealed(options: &Options, event: &Event) -> Result<HttpRequest, String> {
     request::authorize_and_sign(
         request::post(options, &DestinationName::new("pay"), event)?,
         options,
@@ -38,13 +38,13 @@ pub(super) fn sealed(options: &Options, event: &Event) -> Result<Request, String
     )
 }
 
-fn response(status: u16, headers: &[(&'static str, &str)], body: &str) -> Response {
+fn response(status: u16, headers: &[(&'static str, &str)], body: &str) -> HttpResponse {
     let headers = headers.iter().map(|(name, value)| (HeaderName::from_static(name), value.parse().unwrap()));
-    Response { status, headers: headers.collect(), body: body.into(), complete: true }
+    HttpResponse { status, headers: headers.collect(), body: body.into(), complete: true }
 }
 
-fn reply(options: &Options, response: &Response) -> Reply {
-    rules::interpret(options, &options.credentials, Receiver::Provider, response, false)
+fn reply(options: &Options, response: &HttpResponse) -> Reply {
+    rules::interpret(options, &options.credentials, ReceiverKind::Provider, response, false)
 }
 
 pub(super) fn condition(status: u16, values: &[(&str, &str)]) -> Condition {
@@ -120,10 +120,11 @@ fn a_rule_that_cannot_read_its_body_confirms_nothing() {
         event: None,
         reference: None,
     }];
-    let verdict = |body, complete| match reply(&options, &Response { complete, ..response(200, &[], body) }) {
-        Reply::Decided(answer) => Some(answer.verdict),
-        _ => None,
-    };
+    let verdict =
+        |body, complete| match reply(&options, &HttpResponse { complete, ..response(200, &[], body) }) {
+            Reply::Decided(answer) => Some(answer.verdict),
+            _ => None,
+        };
 
     assert_eq!(verdict(r#"{"code":"FAIL"}"#, true), Some(Verdict::Rejected));
     assert_eq!(verdict(r#"{"code":"OK"}"#, true), Some(Verdict::Confirmed));
@@ -204,7 +205,7 @@ fn the_event_type_cannot_break_its_header_or_change_the_target() {
 fn a_form_is_a_flat_object_with_exact_numbers() {
     let mut options = options("https://pay.example");
     options.encoding = Encoding::Form;
-    let body = |payload| sealed(&options, &event("1", payload)).map(Request::into_body);
+    let body = |payload| sealed(&options, &event("1", payload)).map(HttpRequest::into_body);
 
     assert_eq!(
         body(r#"{"to":"+1 &b=","n":9007199254740993,"x":null}"#).unwrap(),

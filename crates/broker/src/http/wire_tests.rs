@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use super::connection::Response;
+use super::connection::HttpResponse;
 use super::tests::{condition, event, options, sealed};
 use super::*;
 
@@ -186,7 +186,7 @@ fn a_reference_that_cannot_be_read_has_a_cause() {
         ("identity", b"{\"id\":null}", "/id is null"),
         ("identity", b"{}", "no value at /id"),
     ] {
-        let mut response = Response { body: body.into(), complete: true, ..Response::default() };
+        let mut response = HttpResponse { body: body.into(), complete: true, ..HttpResponse::default() };
         response.headers.insert("content-encoding", HeaderValue::from_static(coding));
         response.decompress();
         let found = response.reference("/id").unwrap_err();
@@ -293,7 +293,7 @@ async fn the_request_after_an_unanswered_one_goes_to_another_address() {
     for _ in 0..2 {
         let addresses = if answered.is_empty() { vec![broken] } else { vec![broken, working] };
         let mut connection = host.connect_to(addresses, None, "").await.unwrap();
-        let request = request::Request::default();
+        let request = request::HttpRequest::default();
         answered.push(host.exchange(&mut connection, request, Instant::now() + MINUTE, MINUTE).await.is_ok());
     }
 

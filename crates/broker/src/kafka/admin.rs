@@ -1,9 +1,9 @@
 //! The Kafka client for the operator's commands and the metrics. `inspect.rs` and `topology.rs` add most of its
 //! operations.
 //!
-//! librdkafka's calls block, so `Admin::run` gives each operation a `Session` on one of tokio's blocking threads. A
-//! session has a deadline, and a librdkafka consumer that never subscribes. Failures are [`Finding`]s, so that
-//! `doctor` can show them with their fix.
+//! librdkafka's calls block, so `Admin::run` gives each operation an `AdminSession` on one of tokio's blocking
+//! threads. A session has a deadline, and a librdkafka consumer that never subscribes. Failures are [`Finding`]s,
+//! so that `doctor` can show them with their fix.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -49,11 +49,11 @@ pub struct Admin {
 
 /// The clients between requests, by group, so that polling for metrics opens no new connections.
 #[derive(Debug, Default)]
-struct IdleClients(Mutex<BTreeMap<String, BaseConsumer<Failures>>>);
+struct IdleClients(Mutex<BTreeMap<String, BaseConsumer<ConnectionErrors>>>);
 
 /// A client for the duration of one operation. Its methods block, and describe a failure as a finding.
-pub(super) struct Session {
-    pub consumer: BaseConsumer<Failures>,
+pub(super) struct AdminSession {
+    pub consumer: BaseConsumer<ConnectionErrors>,
     pub deadline: Instant,
     pub connect: ConnectOptions,
 }
@@ -61,13 +61,13 @@ pub(super) struct Session {
 /// The client context that collects connection errors. They give the real cause when a request fails, because
 /// the request itself reports only a transport failure.
 #[derive(Debug)]
-pub(super) struct Failures {
+pub(super) struct ConnectionErrors {
     errors: Mutex<Vec<(Code, String)>>,
     /// False for `NO_GROUP`, whose authorization errors are ignored.
     uses_group: bool,
 }
 
-impl ClientContext for Failures {
+impl ClientContext for ConnectionErrors {
     const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
 
     fn generate_oauth_token(&self, file: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
@@ -85,7 +85,7 @@ impl ClientContext for Failures {
     }
 }
 
-impl ConsumerContext for Failures {}
+impl ConsumerContext for ConnectionErrors {}
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -155,7 +155,7 @@ impl Admin {
     pub(super) async fn run<T: Send + 'static>(
         &self,
         group: &str,
-        work: impl FnOnce(&Session) -> Result<T, Finding> + Send + 'static,
+        work: impl FnOnce(&AdminSession) -> Result<T, Finding> + Send + 'static,
     ) -> Result<T, Finding> {
         let admin = self.clone();
         let group = group.to_owned();
@@ -165,7 +165,7 @@ impl Admin {
                 .and_then(reuse)
                 .map_or_else(|| client(&admin.connect, &group, "read_uncommitted"), Ok)?;
             let session =
-                Session { consumer, deadline: Instant::now() + admin.timeout, connect: admin.connect };
+                AdminSession { consumer, deadline: Instant::now() + admin.timeout, connect: admin.connect };
             // A new client gets its OAUTHBEARER token only when it is polled.
             while session.consumer.poll(Duration::ZERO).is_some() {}
             let answer = work(&session)?;
@@ -193,7 +193,7 @@ pub async fn try_login(admin: Admin) -> anyhow::Result<LoginAnswer> {
 ///
 /// Returns `None` if the client was denied a permission. librdkafka does not report the same denial again (`rkcg_last_err` in
 /// `rdkafka_cgrp.c`), so only a new client can tell whether it still applies.
-fn reuse(idle: BaseConsumer<Failures>) -> Option<BaseConsumer<Failures>> {
+fn reuse(idle: BaseConsumer<ConnectionErrors>) -> Option<BaseConsumer<ConnectionErrors>> {
     while idle.poll(Duration::ZERO).is_some() {}
     let was_denied = lock(&idle.context().errors).drain(..).any(|(code, _)| is_denial(code));
     (!was_denied).then_some(idle)
@@ -204,7 +204,7 @@ pub(super) fn client(
     connect: &ConnectOptions,
     group: &str,
     isolation: &str,
-) -> Result<BaseConsumer<Failures>, Finding> {
+) -> Result<BaseConsumer<ConnectionErrors>, Finding> {
     let mut config = quiet_config(connect);
     config
         .set("enable.auto.commit", "false")
@@ -219,8 +219,8 @@ pub(super) fn client(
     if !group.is_empty() {
         config.set("group.id", group);
     }
-    let created =
-        config.create_with_context(Failures { errors: Mutex::default(), uses_group: group != NO_GROUP });
+    let created = config
+        .create_with_context(ConnectionErrors { errors: Mutex::default(), uses_group: group != NO_GROUP });
     // Creating a client does not connect. It fails if OpenSSL cannot load a file.
     created.map_err(|error| Finding {
         fix: TLS_FILES_FIX.into(),
@@ -234,7 +234,7 @@ fn quiet_config(connect: &ConnectOptions) -> ClientConfig {
     config
 }
 
-impl Session {
+impl AdminSession {
     pub fn remaining(&self) -> Duration {
         self.deadline.saturating_duration_since(Instant::now())
     }

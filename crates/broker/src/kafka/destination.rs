@@ -18,9 +18,9 @@ use consign_core::ports::{Destination, PublishMode, Readiness, ReportOutcome};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use self::batch::Batch;
-use self::holds::Holds;
-use self::producers::{Producers, Shared};
+use self::batch::RecordBatch;
+use self::holds::TopicHolds;
+use self::producers::{Producers, SharedProducers};
 use super::{ConnectOptions, KafkaError};
 use crate::envelope;
 
@@ -134,11 +134,11 @@ impl FromStr for Compression {
 
 /// A destination whose route keys are topics. A publish is confirmed when all in-sync replicas have the record.
 pub struct KafkaDestination {
-    shared: Arc<Shared>,
+    shared: Arc<SharedProducers>,
     /// Also changes after each lookup of a topic. It closes when the supervisor has ended.
     readiness: watch::Receiver<Readiness>,
     supervisor: Thread,
-    holds: Holds,
+    holds: TopicHolds,
     origin: Instant,
 }
 
@@ -154,7 +154,7 @@ impl KafkaDestination {
     /// # Errors
     /// Fails if an option, such as the CA file, is invalid. An unreachable cluster is not an error.
     pub fn new(options: DestinationOptions, origin: Instant) -> Result<Self, KafkaError> {
-        let shared = Arc::new(Shared::new(options));
+        let shared = Arc::new(SharedProducers::new(options));
         let first = Producers::new(&shared)?;
         let (sender, readiness) = watch::channel(Readiness::Unavailable("not connected yet".to_owned()));
         let supervised = Arc::clone(&shared);
@@ -166,7 +166,7 @@ impl KafkaDestination {
             shared,
             readiness,
             supervisor: supervisor.thread().clone(),
-            holds: Holds::default(),
+            holds: TopicHolds::default(),
             origin,
         })
     }
@@ -193,7 +193,7 @@ impl Destination for KafkaDestination {
     }
 
     async fn publish_batch(&self, mode: PublishMode, batch: Vec<Publish>, report: &mut ReportOutcome<'_>) {
-        Batch::new(self, mode, batch, report).run().await;
+        RecordBatch::new(self, mode, batch, report).run().await;
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {

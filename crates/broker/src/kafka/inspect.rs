@@ -1,6 +1,6 @@
 //! The operations of [`Admin`] on offsets and records: a group's lag for `status` and the metrics, the search for
 //! an event for `trace`, and moving a group past a record for `skip`. The async methods run the blocking ones of
-//! `Session`, in the second half of this file.
+//! `AdminSession`, in the second half of this file.
 
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
@@ -15,7 +15,7 @@ use rdkafka::metadata::Metadata;
 use rdkafka::{Message as _, Offset, TopicPartitionList};
 
 use super::KafkaError;
-use super::admin::{Admin, NO_GROUP, Session, client, denial_finding, is_denial};
+use super::admin::{Admin, AdminSession, NO_GROUP, client, denial_finding, is_denial};
 use super::source::record::message;
 
 /// A partition is late if its next record has waited for this long.
@@ -123,7 +123,7 @@ impl Admin {
 
     /// Like [`Self::topic_names`], but describes a failure as a finding.
     pub(super) async fn list_topics(&self) -> Result<Vec<String>, Finding> {
-        let names = |session: &Session| {
+        let names = |session: &AdminSession| {
             Ok(session.metadata(None)?.topics().iter().map(|it| it.name().to_owned()).collect())
         };
         self.run("", names).await
@@ -144,10 +144,10 @@ impl Admin {
     ) -> Result<Option<Message>, KafkaError> {
         let group = group.to_owned();
         let topic = topic.to_owned();
-        let read = self.run("", move |Session { deadline, connect, .. }| {
+        let read = self.run("", move |AdminSession { deadline, connect, .. }| {
             // The record of an aborted transaction must never reach a handler, not even as a requeued dead letter.
             let consumer = client(connect, &group, "read_committed")?;
-            let session = Session { consumer, deadline: *deadline, connect: connect.clone() };
+            let session = AdminSession { consumer, deadline: *deadline, connect: connect.clone() };
             session.read(&topic, [(partition, offset..i64::MAX)].into(), |record| Some(message(record)))
         });
         match read.await? {
@@ -223,14 +223,14 @@ fn offsets_by_partition(list: &TopicPartitionList) -> Result<BTreeMap<i32, i64>,
     Ok(numbers)
 }
 
-/// Returns the value with which `Session::offsets` asks for the first offset at or after a time. librdkafka
+/// Returns the value with which `AdminSession::offsets` asks for the first offset at or after a time. librdkafka
 /// takes the time, in milliseconds, in place of an offset.
 fn offset_at_time(time: Option<SystemTime>) -> Offset {
     let since = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
     Offset::Offset(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }
 
-impl Session {
+impl AdminSession {
     /// Returns the beginning, the end or the offset at a time, for all partitions in one request per broker.
     fn offsets(&self, topic: &str, partitions: &[i32], place: Offset) -> Result<BTreeMap<i32, i64>, Finding> {
         let wanted = partition_list(topic, partitions.iter().map(|partition| (*partition, place)));

@@ -100,7 +100,7 @@ impl SourceOptions {
 
 /// The life cycle of a source, which only moves forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage {
+enum SourceStage {
     Open,
     /// No more records are handed out, but acknowledgements are still committed.
     Stopped,
@@ -109,19 +109,19 @@ enum Stage {
 }
 
 #[derive(Debug)]
-struct State {
+struct KafkaSourceState {
     offsets: Offsets<Arc<Message>>,
-    stage: Stage,
+    stage: SourceStage,
     fetch_size: FetchSize,
 }
 
 /// What the source, its receipts and its thread share.
 #[derive(Debug)]
-struct Shared {
+struct SharedKafkaSource {
     options: SourceOptions,
     /// The zero point of the monotonic clock.
     origin: Instant,
-    state: Mutex<State>,
+    state: Mutex<KafkaSourceState>,
     /// Wakes the thread when there is room for records, when a revocation may end, or when the source closes.
     changed: Condvar,
     /// Wakes `next`.
@@ -131,8 +131,8 @@ struct Shared {
     failure: SourceFailure,
 }
 
-impl Shared {
-    fn state(&self) -> MutexGuard<'_, State> {
+impl SharedKafkaSource {
+    fn state(&self) -> MutexGuard<'_, KafkaSourceState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -141,11 +141,11 @@ impl Shared {
     }
 
     /// Blocks the calling thread while `condition` holds, for at most `limit`.
-    fn wait_while(&self, limit: Duration, condition: impl Fn(&State) -> bool) {
+    fn wait_while(&self, limit: Duration, condition: impl Fn(&KafkaSourceState) -> bool) {
         drop(self.changed.wait_timeout_while(self.state(), limit, |state| condition(state)));
     }
 
-    fn advance_to(&self, stage: Stage) {
+    fn advance_to(&self, stage: SourceStage) {
         let mut state = self.state();
         state.stage = state.stage.max(stage);
         self.changed.notify_one();
@@ -155,7 +155,7 @@ impl Shared {
 /// A source that consumes one topic. It reconnects and rejoins its group automatically.
 #[derive(Debug)]
 pub struct KafkaSource {
-    shared: Arc<Shared>,
+    shared: Arc<SharedKafkaSource>,
     /// Closed when the thread has ended.
     running: watch::Receiver<()>,
 }
@@ -169,17 +169,17 @@ impl KafkaSource {
         }
         let offsets = Offsets::new(options.prefetch.get().into(), options.held_bytes);
         let fetch_size = FetchSize::new(options.fetch_bytes, options.adapts_fetch_bytes);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SharedKafkaSource {
             options,
             origin: Instant::now(),
-            state: Mutex::new(State { offsets, stage: Stage::Open, fetch_size }),
+            state: Mutex::new(KafkaSourceState { offsets, stage: SourceStage::Open, fetch_size }),
             changed: Condvar::new(),
             arrived: Notify::new(),
             lost_ranges: Arc::default(),
             failure: SourceFailure::default(),
         });
         let (alive, running) = watch::channel(());
-        let member = member::Member::new(&shared, None)?;
+        let member = member::GroupClient::new(&shared, None)?;
         let thread = std::thread::Builder::new().name("kafka-consumer".into()).spawn(move || {
             member.run();
             drop(alive);
@@ -197,7 +197,7 @@ impl Source for KafkaSource {
             let now = self.shared.now();
             let (taken, retry_at) = {
                 let mut state = self.shared.state();
-                if state.stage != Stage::Open {
+                if state.stage != SourceStage::Open {
                     return None;
                 }
                 (state.offsets.take(now), state.offsets.next_retry())
@@ -227,12 +227,12 @@ impl Source for KafkaSource {
 
     /// The member keeps its partitions until it is closed, so that the last acknowledgements can be committed.
     async fn stop(&mut self) {
-        self.shared.advance_to(Stage::Stopped);
+        self.shared.advance_to(SourceStage::Stopped);
     }
 
     /// Commits the finished records and leaves the group.
     async fn close(mut self) {
-        self.shared.advance_to(Stage::Closed);
+        self.shared.advance_to(SourceStage::Closed);
         if timeout(CLOSE_WAIT, self.running.changed()).await.is_err() {
             tracing::warn!(
                 group = self.shared.options.group,
@@ -245,7 +245,7 @@ impl Source for KafkaSource {
 impl Drop for KafkaSource {
     /// The thread commits and leaves the group in the background.
     fn drop(&mut self) {
-        self.shared.advance_to(Stage::Closed);
+        self.shared.advance_to(SourceStage::Closed);
     }
 }
 
@@ -255,7 +255,7 @@ impl Drop for KafkaSource {
 /// again and the consumer skips it as a duplicate.
 #[derive(Debug)]
 pub struct KafkaReceipt {
-    shared: Arc<Shared>,
+    shared: Arc<SharedKafkaSource>,
     /// `None` once the record is settled.
     ticket: Option<Ticket>,
 }

@@ -15,9 +15,9 @@ use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::metadata::Metadata;
 
 use super::KafkaError;
-use super::admin::{Admin, Session, all_done, cluster};
+use super::admin::{Admin, AdminSession, all_done, cluster};
 use super::inspect::partitions;
-use rules::{Found, Partition, Settings};
+use rules::{FoundPartition, FoundTopic, ResourceSettings};
 
 /// The topics and consumer groups that an application needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -172,7 +172,10 @@ impl Topology {
     }
 
     /// Returns the findings about the cluster and its topics, and the topics that exist.
-    fn check_topics(&self, session: &Session) -> Result<(Vec<Finding>, BTreeMap<String, Found>), Finding> {
+    fn check_topics(
+        &self,
+        session: &AdminSession,
+    ) -> Result<(Vec<Finding>, BTreeMap<String, FoundTopic>), Finding> {
         // Check the declared topics, and the topics and dead-letter topics of the groups.
         let read = self.groups.iter().flat_map(|group| group.dead_letter_topics.iter().chain([&group.topic]));
         let names: BTreeSet<&str> =
@@ -211,7 +214,7 @@ impl Topology {
         // The answers are in the order of the request. A resource that the user may not describe has no entries.
         let mut settings = described.into_iter().map(|resource| {
             let entries = resource.into_iter().flat_map(|resource| resource.entries);
-            entries.filter_map(|entry| Some((entry.name, entry.value?))).collect::<Settings>()
+            entries.filter_map(|entry| Some((entry.name, entry.value?))).collect::<ResourceSettings>()
         });
         for (name, found) in &mut topics {
             found.settings = settings.next().unwrap_or_default();
@@ -230,17 +233,17 @@ impl Topology {
     }
 }
 
-fn read_metadata(metadata: &Metadata) -> Found {
+fn read_metadata(metadata: &Metadata) -> FoundTopic {
     let partitions =
         metadata.topics().iter().flat_map(rdkafka::metadata::MetadataTopic::partitions).map(|partition| {
-            Partition {
+            FoundPartition {
                 id: partition.id(),
                 has_leader: partition.leader() >= 0,
                 replicas: partition.replicas().len(),
                 in_sync: partition.isr().len(),
             }
         });
-    Found { partitions: partitions.collect(), settings: Settings::new() }
+    FoundTopic { partitions: partitions.collect(), settings: ResourceSettings::new() }
 }
 
 /// Connects to the address that a broker advertises. Clients use the URL only to learn these addresses.

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-use super::server::Server;
+use super::server::ServerRelease;
 
 /// The backoff is reset after a connection has lasted this long.
 const HEALTHY_AFTER: Duration = Duration::from_secs(10);
@@ -22,11 +22,11 @@ const CLOSE_LIMIT: Duration = Duration::from_secs(5);
 /// Backoff with decorrelated jitter, so that clients do not all reconnect at once. Each delay is random,
 /// between the floor and three times the previous delay.
 #[derive(Debug)]
-pub(super) struct Backoff {
+pub(super) struct ReconnectBackoff {
     previous: Duration,
 }
 
-impl Backoff {
+impl ReconnectBackoff {
     const FLOOR: Duration = Duration::from_millis(100);
     const CAP: Duration = Duration::from_secs(5);
 
@@ -81,7 +81,7 @@ impl Supervisor {
             options,
             connections,
             readiness: readiness_sender,
-            backoff: Backoff::new(),
+            backoff: ReconnectBackoff::new(),
             last_logged: String::new(),
             failure,
         };
@@ -96,8 +96,8 @@ impl Supervisor {
         self.readiness.clone()
     }
 
-    pub fn server(&self) -> Option<Server> {
-        self.connection.borrow().as_ref().map(|connection| Server::new(connection.server()))
+    pub fn server(&self) -> Option<ServerRelease> {
+        self.connection.borrow().as_ref().map(|connection| ServerRelease::new(connection.server()))
     }
 
     /// Sends all queued frames, closes the connection and stops reconnecting.
@@ -133,7 +133,7 @@ struct Reconnector {
     options: ConnectOptions,
     connections: watch::Sender<Option<Connection>>,
     readiness: watch::Sender<Readiness>,
-    backoff: Backoff,
+    backoff: ReconnectBackoff,
     /// The last failure that was logged, so that an outage produces only one log line.
     last_logged: String,
     failure: SourceFailure,
@@ -277,18 +277,18 @@ mod tests {
 
     #[test]
     fn pauses_grow_from_a_tenth_of_a_second_to_five_seconds_at_most() {
-        let mut backoff = Backoff::new();
+        let mut backoff = ReconnectBackoff::new();
 
         let longest: Vec<_> = (0..6).map(|_| backoff.pause_at(1.0).as_millis()).collect();
 
         assert_eq!(longest, [300, 900, 2700, 5000, 5000, 5000]);
-        assert_eq!(backoff.pause_at(0.0), Backoff::FLOOR);
+        assert_eq!(backoff.pause_at(0.0), ReconnectBackoff::FLOOR);
         assert_eq!(backoff.pause_at(1.0).as_millis(), 300, "a short delay lowers the next ceiling");
     }
 
     #[test]
     fn a_reset_restores_the_shortest_delay() {
-        let mut backoff = Backoff::new();
+        let mut backoff = ReconnectBackoff::new();
         for _ in 0..5 {
             backoff.pause_at(1.0);
         }

@@ -20,7 +20,7 @@ use consign_core::ports::{Source, SourceFailure};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::connection::{Backoff, ConnectionWatch, Supervisor};
+use super::connection::{ConnectionWatch, ReconnectBackoff, Supervisor};
 use super::mapping::message;
 
 /// A failure is over when the consumer has been subscribed for this long, or has received a message.
@@ -44,8 +44,8 @@ pub struct RabbitMqSource {
     options: SourceOptions,
     supervisor: Supervisor,
     connections: ConnectionWatch,
-    state: State,
-    backoff: Backoff,
+    state: SubscriptionState,
+    backoff: ReconnectBackoff,
     /// The last failure that was logged, so that a missing queue produces only one warning.
     last_logged: String,
     /// Whether the broker has confirmed that the queue is not a stream.
@@ -72,7 +72,7 @@ enum QueueType {
 }
 
 #[derive(Debug)]
-enum State {
+enum SubscriptionState {
     /// There is no consumer. The next attempt to open one starts at `until`.
     Closed {
         until: Instant,
@@ -104,8 +104,8 @@ impl RabbitMqSource {
             connections: supervisor.connection(),
             supervisor,
             options,
-            state: State::Closed { until: Instant::now() },
-            backoff: Backoff::new(),
+            state: SubscriptionState::Closed { until: Instant::now() },
+            backoff: ReconnectBackoff::new(),
             last_logged: String::new(),
             is_known_non_stream: false,
             stopped: Arc::default(),
@@ -129,12 +129,12 @@ impl RabbitMqSource {
         self
     }
 
-    fn start_opening(&self) -> State {
+    fn start_opening(&self) -> SubscriptionState {
         let mut connections = self.connections.clone();
         let queue = self.options.queue.clone();
         let options =
             ConsumeOptions { bytes_max: self.bytes_max, ..ConsumeOptions::new(self.options.prefetch) };
-        State::Opening(tokio::spawn(async move {
+        SubscriptionState::Opening(tokio::spawn(async move {
             match connections.next().await {
                 Some(connection) => connection.open_consumer(&queue, options).await,
                 // The source was dropped, so nothing waits for this task.
@@ -143,11 +143,11 @@ impl RabbitMqSource {
         }))
     }
 
-    fn start_probing(&mut self, held: consign_amqp::Delivery) -> State {
+    fn start_probing(&mut self, held: consign_amqp::Delivery) -> SubscriptionState {
         let probe = tokio::spawn(probe(self.connections.clone(), self.options.queue.clone()));
         match self.take_state() {
-            State::Open { consumer, since } => {
-                State::Probing { probe, consumer, since, held: Box::new(held) }
+            SubscriptionState::Open { consumer, since } => {
+                SubscriptionState::Probing { probe, consumer, since, held: Box::new(held) }
             }
             other => other,
         }
@@ -155,12 +155,12 @@ impl RabbitMqSource {
 
     /// Returns the held delivery if the probe showed that the queue is not a stream.
     fn finish_probe(&mut self, queue_type: QueueType) -> Option<Delivery<RabbitMqReceipt>> {
-        let State::Probing { consumer, since, held, .. } = self.take_state() else { return None };
+        let SubscriptionState::Probing { consumer, since, held, .. } = self.take_state() else { return None };
         self.state = match queue_type {
             QueueType::Other => {
                 self.is_known_non_stream = true;
                 self.record_recovery();
-                self.state = State::Open { consumer, since };
+                self.state = SubscriptionState::Open { consumer, since };
                 return Some(self.delivery(*held));
             }
             QueueType::Stream => self.back_off(
@@ -172,16 +172,16 @@ impl RabbitMqSource {
         None
     }
 
-    fn take_state(&mut self) -> State {
-        std::mem::replace(&mut self.state, State::Closed { until: Instant::now() })
+    fn take_state(&mut self) -> SubscriptionState {
+        std::mem::replace(&mut self.state, SubscriptionState::Closed { until: Instant::now() })
     }
 
-    fn handle_opened(&mut self, opened: Result<Consumer, ChannelError>) -> State {
+    fn handle_opened(&mut self, opened: Result<Consumer, ChannelError>) -> SubscriptionState {
         match opened {
             Ok(consumer) => {
                 tracing::info!(queue = %self.options.queue, channel = %consumer.id(), "consuming");
                 self.has_recovered = false;
-                State::Open { consumer, since: Instant::now() }
+                SubscriptionState::Open { consumer, since: Instant::now() }
             }
             Err(error) => {
                 let fix = match &error {
@@ -199,7 +199,7 @@ impl RabbitMqSource {
     }
 
     /// Backs off after the broker has ended a consumer that was opened at `since`.
-    fn handle_end(&mut self, end: Option<&ConsumerEnd>, since: Instant) -> State {
+    fn handle_end(&mut self, end: Option<&ConsumerEnd>, since: Instant) -> SubscriptionState {
         const HEALTHY_AFTER: Duration = Duration::from_secs(10);
         if since.elapsed() > HEALTHY_AFTER {
             self.backoff.reset();
@@ -214,7 +214,7 @@ impl RabbitMqSource {
     }
 
     /// Reports a failure, and returns the state that waits for the next attempt.
-    fn back_off(&mut self, reason: &str) -> State {
+    fn back_off(&mut self, reason: &str) -> SubscriptionState {
         self.failure.set(Some(reason.to_owned()));
         if reason == self.last_logged {
             tracing::debug!(queue = %self.options.queue, reason, "still cannot consume from the queue");
@@ -222,7 +222,7 @@ impl RabbitMqSource {
             tracing::warn!(queue = %self.options.queue, reason, "cannot consume from the queue; retrying");
             reason.clone_into(&mut self.last_logged);
         }
-        State::Closed { until: Instant::now() + self.backoff.pause() }
+        SubscriptionState::Closed { until: Instant::now() + self.backoff.pause() }
     }
 
     fn delivery(&self, delivery: consign_amqp::Delivery) -> Delivery<RabbitMqReceipt> {
@@ -258,16 +258,16 @@ impl Source for RabbitMqSource {
     async fn next(&mut self) -> Option<Delivery<RabbitMqReceipt>> {
         loop {
             self.state = match &mut self.state {
-                State::Stopped(_) => return None,
-                State::Closed { until } => {
+                SubscriptionState::Stopped(_) => return None,
+                SubscriptionState::Closed { until } => {
                     sleep_until(*until).await;
                     self.start_opening()
                 }
-                State::Opening(opening) => match opening.await {
+                SubscriptionState::Opening(opening) => match opening.await {
                     Ok(opened) => self.handle_opened(opened),
                     Err(error) => self.back_off(&format!("opening the consumer failed: {error}")),
                 },
-                State::Open { consumer, since } => {
+                SubscriptionState::Open { consumer, since } => {
                     let since = *since;
                     let next = if self.has_recovered {
                         consumer.next().await
@@ -293,7 +293,7 @@ impl Source for RabbitMqSource {
                         }
                     }
                 }
-                State::Probing { probe, .. } => {
+                SubscriptionState::Probing { probe, .. } => {
                     let queue_type = probe.await.unwrap_or(QueueType::Unknown);
                     if let Some(delivery) = self.finish_probe(queue_type) {
                         return Some(delivery);
@@ -310,21 +310,21 @@ impl Source for RabbitMqSource {
 
     async fn stop(&mut self) {
         self.stopped.store(true, Ordering::Release);
-        let consumer = match std::mem::replace(&mut self.state, State::Stopped(None)) {
-            State::Open { consumer, .. } => Some(consumer),
-            State::Probing { probe, consumer, .. } => {
+        let consumer = match std::mem::replace(&mut self.state, SubscriptionState::Stopped(None)) {
+            SubscriptionState::Open { consumer, .. } => Some(consumer),
+            SubscriptionState::Probing { probe, consumer, .. } => {
                 probe.abort();
                 Some(consumer)
             }
-            State::Opening(opening) => {
+            SubscriptionState::Opening(opening) => {
                 opening.abort();
                 None
             }
-            State::Closed { .. } => None,
-            State::Stopped(consumer) => consumer,
+            SubscriptionState::Closed { .. } => None,
+            SubscriptionState::Stopped(consumer) => consumer,
         };
-        self.state = State::Stopped(consumer);
-        if let State::Stopped(Some(consumer)) = &mut self.state {
+        self.state = SubscriptionState::Stopped(consumer);
+        if let SubscriptionState::Stopped(Some(consumer)) = &mut self.state {
             consumer.keep_no_more();
             if !self.is_single_active
                 && let Err(error) = consumer.cancel().await
@@ -344,7 +344,7 @@ impl Source for RabbitMqSource {
         self.stop().await;
         let server = self.supervisor.server();
         if !self.is_single_active
-            && let State::Stopped(Some(consumer)) = self.take_state()
+            && let SubscriptionState::Stopped(Some(consumer)) = self.take_state()
             && server.is_some_and(|server| server.nack_leaves_no_trace())
         {
             consumer.give_back();
@@ -356,9 +356,11 @@ impl Source for RabbitMqSource {
 impl Drop for RabbitMqSource {
     fn drop(&mut self) {
         match &self.state {
-            State::Opening(opening) => opening.abort(),
-            State::Probing { probe, .. } => probe.abort(),
-            State::Closed { .. } | State::Open { .. } | State::Stopped(_) => {}
+            SubscriptionState::Opening(opening) => opening.abort(),
+            SubscriptionState::Probing { probe, .. } => probe.abort(),
+            SubscriptionState::Closed { .. }
+            | SubscriptionState::Open { .. }
+            | SubscriptionState::Stopped(_) => {}
         }
     }
 }

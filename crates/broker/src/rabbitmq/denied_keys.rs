@@ -18,7 +18,7 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const KEYS_MAX: usize = 4096;
 
 /// What to do with a message.
-pub(super) enum Permission {
+pub(super) enum KeyPermission {
     NotDenied,
     /// Publish it on a channel of its own, to find out whether the key is still denied.
     Probe,
@@ -30,13 +30,13 @@ pub(super) enum Permission {
 pub(super) struct DeniedKeys(Mutex<HashMap<String, (Outcome, Instant)>>);
 
 impl DeniedKeys {
-    pub(super) fn check(&self, key: &str) -> Permission {
+    pub(super) fn check(&self, key: &str) -> KeyPermission {
         match self.keys().get_mut(key) {
-            None => Permission::NotDenied,
-            Some((denial, probe_at)) if Instant::now() < *probe_at => Permission::Denied(denial.clone()),
+            None => KeyPermission::NotDenied,
+            Some((denial, probe_at)) if Instant::now() < *probe_at => KeyPermission::Denied(denial.clone()),
             Some((_, probe_at)) => {
                 *probe_at = Instant::now() + PROBE_INTERVAL;
-                Permission::Probe
+                KeyPermission::Probe
             }
         }
     }

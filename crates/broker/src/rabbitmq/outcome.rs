@@ -11,7 +11,7 @@ use consign_core::outcome::{
 
 /// Whether a message was the only one in flight, in which case an error can be attributed to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum InFlight {
+pub(super) enum Overlap {
     Alone,
     /// Other messages were in flight too, so any of them may have caused the error.
     WithOthers,
@@ -23,11 +23,11 @@ pub(super) fn outcome(
     verdict: Verdict,
     channel: ChannelId,
     ended: Option<ChannelError>,
-    other_channels: InFlight,
+    other_channels: Overlap,
 ) -> Outcome {
-    let on_channel = |in_flight: usize| if in_flight == 1 { InFlight::Alone } else { InFlight::WithOthers };
+    let on_channel = |in_flight: usize| if in_flight == 1 { Overlap::Alone } else { Overlap::WithOthers };
     let on_connection = |in_flight| {
-        if other_channels == InFlight::Alone { on_channel(in_flight) } else { InFlight::WithOthers }
+        if other_channels == Overlap::Alone { on_channel(in_flight) } else { Overlap::WithOthers }
     };
 
     match verdict {
@@ -63,22 +63,22 @@ pub(super) fn caused_by_request(end: &CloseReason) -> bool {
 
 /// Classifies a close by its AMQP reply code: 403 is access refused, 404 not found, 406 precondition failed,
 /// and 506 resource error. The message can be blamed only if it was the only one in flight.
-fn outcome_of_close(code: u16, text: String, sharing: InFlight) -> Outcome {
+fn outcome_of_close(code: u16, text: String, sharing: Overlap) -> Outcome {
     let reason = format!("{code} {text}");
     match (sharing, code) {
         // The message may not be the cause of an internal error, so count the attempt but allow a retry.
-        (InFlight::WithOthers, _) | (InFlight::Alone, 541) => {
+        (Overlap::WithOthers, _) | (Overlap::Alone, 541) => {
             Outcome::Unknown(UnknownReason::ChannelClosed(reason))
         }
-        (InFlight::Alone, 404) => Outcome::Unroutable { code, text },
+        (Overlap::Alone, 404) => Outcome::Unroutable { code, text },
         // Topic permissions deny single routing keys, and the exchange still accepts the others.
-        (InFlight::Alone, 403) if text.contains("access to topic") => refused(partition_reason(&reason)),
-        (InFlight::Alone, 403 | 506) => refused(reason),
+        (Overlap::Alone, 403) if text.contains("access to topic") => refused(partition_reason(&reason)),
+        (Overlap::Alone, 403 | 506) => refused(reason),
         // Some brokers report a resource alarm as 406, which is not caused by the message.
-        (InFlight::Alone, 406) if mentions_resources(&text) => refused(reason),
+        (Overlap::Alone, 406) if mentions_resources(&text) => refused(reason),
         // The client or an operator closed the channel, or there is no reply code.
-        (InFlight::Alone, 0 | 200 | 320) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
-        (InFlight::Alone, _) => Outcome::Rejected {
+        (Overlap::Alone, 0 | 200 | 320) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
+        (Overlap::Alone, _) => Outcome::Rejected {
             reason: format!("the broker closed the channel because of this message: {reason}"),
         },
     }
@@ -108,7 +108,7 @@ mod tests {
     const CHANNEL: ChannelId = ChannelId { incarnation: 7, number: 3 };
 
     fn alone(verdict: Verdict) -> Outcome {
-        outcome(verdict, CHANNEL, None, InFlight::Alone)
+        outcome(verdict, CHANNEL, None, Overlap::Alone)
     }
 
     fn channel_closed(code: u16, text: &str, in_flight: usize) -> Verdict {
@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn a_channel_error_is_attributed_to_its_only_message_on_a_shared_connection() {
-        let lone = outcome(channel_closed(404, "NOT_FOUND", 1), CHANNEL, None, InFlight::WithOthers);
+        let lone = outcome(channel_closed(404, "NOT_FOUND", 1), CHANNEL, None, Overlap::WithOthers);
 
         assert!(matches!(lone, Outcome::Unroutable { code: 404, .. }), "{lone:?}");
     }
@@ -189,7 +189,7 @@ mod tests {
         assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");
     }
 
-    fn connection_lost(code: u16, by: ClosedBy, in_flight: usize, other_channels: InFlight) -> Outcome {
+    fn connection_lost(code: u16, by: ClosedBy, in_flight: usize, other_channels: Overlap) -> Outcome {
         let end = CloseReason { code, text: "X".into(), by };
         let verdict = Verdict::ConnectionLost { reason: end.to_string(), in_flight };
         outcome(verdict, CHANNEL, Some(ChannelError::ConnectionLost(end)), other_channels)
@@ -197,12 +197,12 @@ mod tests {
 
     #[test]
     fn only_a_protocol_error_from_the_broker_is_attributed_to_messages() {
-        let suspects = connection_lost(501, ClosedBy::Server, 5, InFlight::Alone);
-        let shared = connection_lost(501, ClosedBy::Server, 1, InFlight::WithOthers);
-        let at_fault = connection_lost(501, ClosedBy::Server, 1, InFlight::Alone);
-        let forced = connection_lost(320, ClosedBy::Server, 1, InFlight::Alone);
-        let network = connection_lost(0, ClosedBy::Network, 1, InFlight::Alone);
-        let own = connection_lost(501, ClosedBy::Client, 1, InFlight::Alone);
+        let suspects = connection_lost(501, ClosedBy::Server, 5, Overlap::Alone);
+        let shared = connection_lost(501, ClosedBy::Server, 1, Overlap::WithOthers);
+        let at_fault = connection_lost(501, ClosedBy::Server, 1, Overlap::Alone);
+        let forced = connection_lost(320, ClosedBy::Server, 1, Overlap::Alone);
+        let network = connection_lost(0, ClosedBy::Network, 1, Overlap::Alone);
+        let own = connection_lost(501, ClosedBy::Client, 1, Overlap::Alone);
 
         assert!(matches!(suspects, Outcome::Unknown(UnknownReason::ChannelClosed(_))));
         assert!(matches!(shared, Outcome::Unknown(UnknownReason::ChannelClosed(_))));

@@ -21,13 +21,13 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::Topology;
-use super::connection::{Backoff, ConnectionWatch, Supervisor, with_causes};
-use super::denied_keys::{DeniedKeys, Permission};
+use super::connection::{ConnectionWatch, ReconnectBackoff, Supervisor, with_causes};
+use super::denied_keys::{DeniedKeys, KeyPermission};
 use super::mapping::{Mapping, text_headers};
-use super::outcome::{InFlight, is_denied_key, outcome};
+use super::outcome::{Overlap, is_denied_key, outcome};
 use super::properties;
 use super::rebinding::OwnBindings;
-use super::server::Server;
+use super::server::ServerRelease;
 use crate::internal::WireMessage;
 
 /// Maximum number of publisher channels. More channels do not increase throughput.
@@ -139,7 +139,7 @@ impl RabbitMqDestination {
         let supervisor = Supervisor::start(connect.clone(), "publisher");
         // Until a connection shows the broker's version, assume the oldest one, which has the highest limit.
         let limit = Arc::new(AtomicUsize::new(
-            message_bytes_max.unwrap_or_else(|| Server::rabbitmq(3, 10).message_bytes_max()),
+            message_bytes_max.unwrap_or_else(|| ServerRelease::rabbitmq(3, 10).message_bytes_max()),
         ));
         let connections = supervisor.connection();
         let bindings = Arc::new(OwnBindings::of(&Topology::default(), &mapping.exchange, connect.clone()));
@@ -222,7 +222,7 @@ impl RabbitMqDestination {
         // The message is now queued for the socket or already written.
         failpoint::pass("publish.before_confirm");
         let verdict = publishing.await;
-        let other_channels = if self.window.len() == 1 { InFlight::Alone } else { InFlight::WithOthers };
+        let other_channels = if self.window.len() == 1 { Overlap::Alone } else { Overlap::WithOthers };
         outcome(verdict, publisher.id(), publisher.ended(), other_channels)
     }
 
@@ -284,9 +284,9 @@ impl Destination for RabbitMqDestination {
         };
         let key = publication.routing_key.clone();
         let is_alone = match self.denied_keys.check(&key) {
-            Permission::Denied(denial) => return denial,
-            Permission::Probe => true,
-            Permission::NotDenied => mode == PublishMode::Quarantine,
+            KeyPermission::Denied(denial) => return denial,
+            KeyPermission::Probe => true,
+            KeyPermission::NotDenied => mode == PublishMode::Quarantine,
         };
         let outcome = if is_alone {
             self.quarantine.publish(publication, &self.bindings, deadline).await
@@ -349,10 +349,10 @@ async fn keep_channel(
     /// Maximum delay before reopening. It can be short because poison messages move to quarantine.
     const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-    let mut backoff = Backoff::new();
+    let mut backoff = ReconnectBackoff::new();
     while let Some(connection) = connections.next().await {
         if let Some(limit) = &limit {
-            limit.store(Server::new(connection.server()).message_bytes_max(), Ordering::Relaxed);
+            limit.store(ServerRelease::new(connection.server()).message_bytes_max(), Ordering::Relaxed);
         }
 
         let opened_at = Instant::now();
@@ -425,7 +425,7 @@ impl Quarantine {
             self.slot().replace(publisher);
         }
         drop(turn);
-        outcome(verdict, id, ended, InFlight::Alone)
+        outcome(verdict, id, ended, Overlap::Alone)
     }
 
     async fn open(&self, bindings: &OwnBindings) -> Result<Publisher, String> {

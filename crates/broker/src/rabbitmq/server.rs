@@ -3,7 +3,7 @@
 use consign_amqp::ServerInfo;
 
 #[derive(Clone, Debug)]
-pub(super) struct Server {
+pub(super) struct ServerRelease {
     pub product: String,
     /// The version as the broker reports it.
     pub text: String,
@@ -11,7 +11,7 @@ pub(super) struct Server {
     version: (u32, u32),
 }
 
-impl Server {
+impl ServerRelease {
     pub fn new(info: &ServerInfo) -> Self {
         let mut parts = info.version.split(['.', '-', '+']).map_while(|part| part.parse().ok());
         let version = (parts.next().unwrap_or(0), parts.next().unwrap_or(0));

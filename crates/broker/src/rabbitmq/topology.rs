@@ -21,9 +21,9 @@ use consign_amqp::{ConnectError, ConnectOptions, FieldTable};
 use consign_core::finding::{Finding, Severity};
 
 use super::connection::{connect_advice, with_causes};
-use super::server::Server;
-use broker::{Broker, Compared};
-use difference::Difference;
+use super::server::ServerRelease;
+use broker::{DeclarationMatch, TopologyClient};
+use difference::ArgumentDifference;
 
 pub use argument::queue_key;
 pub use counter::QueueCounter;
@@ -89,8 +89,8 @@ impl Topology {
     /// Returns the errors that apply on every broker version, without connecting to a broker.
     pub fn errors(&self) -> Vec<Finding> {
         // An error that both the newest and the oldest supported version have is taken to apply to all.
-        let newest = rules::judge(self, &Server::rabbitmq(u32::MAX, 0));
-        let mut everywhere = rules::judge(self, &Server::rabbitmq(3, 10));
+        let newest = rules::judge(self, &ServerRelease::rabbitmq(u32::MAX, 0));
+        let mut everywhere = rules::judge(self, &ServerRelease::rabbitmq(3, 10));
         everywhere.retain(|finding| {
             let same = |newer: &Finding| newer.code == finding.code && newer.subject == finding.subject;
             finding.severity == Severity::Error && newest.iter().any(same)
@@ -115,7 +115,7 @@ impl Topology {
     /// Like [`Self::apply`], but a refused login or certificate is not [`TopologyError::Unavailable`], so that the
     /// caller does not wait for it to end.
     pub(super) async fn apply_unless_refused(&self, connect: &ConnectOptions) -> anyhow::Result<()> {
-        match Broker::open(connect).await {
+        match TopologyClient::open(connect).await {
             Ok(broker) => Ok(self.apply_on(broker).await?),
             Err(error) if broker::is_outage(&error) => {
                 Err(TopologyError::Unavailable(with_advice(&error)).into())
@@ -124,7 +124,7 @@ impl Topology {
         }
     }
 
-    async fn apply_on(&self, mut broker: Broker) -> Result<(), TopologyError> {
+    async fn apply_on(&self, mut broker: TopologyClient) -> Result<(), TopologyError> {
         let server = broker.server();
         let mut failures = Vec::new();
         for exchange in &self.exchanges {
@@ -161,7 +161,7 @@ impl Topology {
 
     /// Like [`check`](Self::check), and also compares `message_bytes` with the broker's default size limit.
     pub async fn check_for(&self, connect: &ConnectOptions, message_bytes: Option<usize>) -> Vec<Finding> {
-        let mut broker = match Broker::open(connect).await {
+        let mut broker = match TopologyClient::open(connect).await {
             Ok(broker) => broker,
             Err(error) => {
                 return vec![unreachable_broker(
@@ -185,15 +185,15 @@ impl Topology {
     /// broker becomes unavailable.
     async fn compare(
         &self,
-        broker: &mut Broker,
-        server: &Server,
+        broker: &mut TopologyClient,
+        server: &ServerRelease,
         findings: &mut Vec<Finding>,
     ) -> Result<(), TopologyError> {
         for exchange in &self.exchanges {
             let compared = broker.compare_exchange(exchange).await?;
             let kind = &exchange.kind;
             let unknown = match &compared {
-                Compared::Missing if !exchange.external && !kind.is_built_in() => {
+                DeclarationMatch::Missing if !exchange.external && !kind.is_built_in() => {
                     broker.unsupported_type(kind).await?
                 }
                 _ => None,
@@ -212,10 +212,10 @@ impl Topology {
         for queue in &self.queues {
             let compared = broker.compare_queue(queue, server).await?;
             let version_mismatch = match &compared {
-                Compared::Differs(Difference { argument, found, .. }) => {
+                DeclarationMatch::Differs(ArgumentDifference { argument, found, .. }) => {
                     delivery_limit::version_mismatch(queue, server, argument, found)
                 }
-                Compared::Same | Compared::Missing | Compared::Refused { .. } => None,
+                DeclarationMatch::Same | DeclarationMatch::Missing | DeclarationMatch::Refused { .. } => None,
             };
             findings.push(
                 version_mismatch
@@ -239,12 +239,12 @@ impl Topology {
     /// Reports exchanges that queues refer to but that are not in the topology, `planned` or the broker.
     async fn check_unlisted_exchanges(
         &self,
-        broker: &mut Broker,
+        broker: &mut TopologyClient,
         planned: &[&str],
     ) -> Result<Vec<Finding>, TopologyError> {
         let mut findings = Vec::new();
         for name in self.unlisted_exchanges().into_iter().filter(|name| !planned.contains(name)) {
-            if broker.compare_exchange(&external_exchange(name)).await? == Compared::Missing {
+            if broker.compare_exchange(&external_exchange(name)).await? == DeclarationMatch::Missing {
                 findings.push(Finding::error(
                     "exchange-missing",
                     format!("exchange {name:?}"),
@@ -277,8 +277,8 @@ impl Topology {
     }
 }
 
-async fn open(connect: &ConnectOptions) -> Result<Broker, TopologyError> {
-    Broker::open(connect).await.map_err(|error| TopologyError::Unavailable(with_advice(&error)))
+async fn open(connect: &ConnectOptions) -> Result<TopologyClient, TopologyError> {
+    TopologyClient::open(connect).await.map_err(|error| TopologyError::Unavailable(with_advice(&error)))
 }
 
 fn with_advice(error: &ConnectError) -> String {
@@ -298,14 +298,18 @@ fn collect_failure(
     Ok(())
 }
 
-async fn apply_exchange(broker: &mut Broker, exchange: &Exchange) -> Result<(), TopologyError> {
+async fn apply_exchange(broker: &mut TopologyClient, exchange: &Exchange) -> Result<(), TopologyError> {
     if exchange.external {
         return broker.require_exchange(&exchange.name).await;
     }
     broker.declare_exchange(&exchange.name, &exchange.declaration()).await
 }
 
-async fn apply_queue(broker: &mut Broker, queue: &Queue, server: &Server) -> Result<(), TopologyError> {
+async fn apply_queue(
+    broker: &mut TopologyClient,
+    queue: &Queue,
+    server: &ServerRelease,
+) -> Result<(), TopologyError> {
     if queue.external {
         broker.require_queue(&queue.name).await?;
     } else {
@@ -329,7 +333,7 @@ fn external_exchange(name: &str) -> Exchange {
 /// Logs and tolerates an existing queue that expresses "no delivery limit" for another RabbitMQ version.
 fn tolerate_limit_mismatch(
     queue: &Queue,
-    server: &Server,
+    server: &ServerRelease,
     error: TopologyError,
 ) -> Result<(), TopologyError> {
     let unlimited = queue.delivery_limit.is_some_and(|limit| limit < 0);
@@ -359,7 +363,7 @@ const EXCLUSIVE_QUEUE_FIX: &str = "ask its owner to declare it without exclusive
 
 /// Turns the comparison of a queue or exchange into a finding. `external` means that it is declared
 /// elsewhere.
-fn compared_finding(object_type: &str, name: &str, external: bool, compared: Compared) -> Finding {
+fn compared_finding(object_type: &str, name: &str, external: bool, compared: DeclarationMatch) -> Finding {
     let subject = format!("{object_type} {name:?}");
     let (missing, differs, same) = match object_type {
         "queue" => ("queue-missing", "queue-differs", "queue-as-configured"),
@@ -367,41 +371,41 @@ fn compared_finding(object_type: &str, name: &str, external: bool, compared: Com
     };
 
     match compared {
-        Compared::Same if external => {
+        DeclarationMatch::Same if external => {
             Finding::fine(same, subject, "exists; it is declared elsewhere, so its settings are not checked")
         }
-        Compared::Same => {
+        DeclarationMatch::Same => {
             Finding::fine(same, subject, "exists as configured; policies are not visible over AMQP")
         }
-        Compared::Missing if external => Finding::error(
+        DeclarationMatch::Missing if external => Finding::error(
             missing,
             subject,
             "does not exist on the broker, and consign does not create it (declared_elsewhere = true)",
             MISSING_EXTERNAL_FIX,
         ),
-        Compared::Missing if name.starts_with("amq.") => Finding::error(
+        DeclarationMatch::Missing if name.starts_with("amq.") => Finding::error(
             missing,
             subject,
             "does not exist on the broker, and names that begin with \"amq.\" are reserved",
             "give it another name",
         ),
-        Compared::Missing => {
+        DeclarationMatch::Missing => {
             Finding::error(missing, subject, "does not exist on the broker", "run `consign topology apply`")
         }
-        Compared::Differs(difference) => difference.finding(differs, subject),
-        Compared::Refused { code: NOT_FOUND, text } => Finding::error(
+        DeclarationMatch::Differs(difference) => difference.finding(differs, subject),
+        DeclarationMatch::Refused { code: NOT_FOUND, text } => Finding::error(
             "queue-unavailable",
             subject,
             format!("exists on the broker but is unavailable: {text}"),
             "start the node that hosts it, or check the broker's log; do not declare it again",
         ),
-        Compared::Refused { code: RESOURCE_LOCKED, text } => Finding::error(
+        DeclarationMatch::Refused { code: RESOURCE_LOCKED, text } => Finding::error(
             "queue-exclusive",
             subject,
             format!("only the connection that declared it may use it: {text}"),
             EXCLUSIVE_QUEUE_FIX,
         ),
-        Compared::Refused { code, text } => Finding::warning(
+        DeclarationMatch::Refused { code, text } => Finding::warning(
             "not-comparable",
             subject,
             format!("the broker rejected the comparison: {code} {text}"),

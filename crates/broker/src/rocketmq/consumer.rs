@@ -26,9 +26,9 @@ mod mapping;
 mod start;
 mod tracker;
 
-use driver::{CLOSE_WAIT, Driver, Shared};
+use driver::{CLOSE_WAIT, SharedTracker, SourceDriver};
 use start::StartCheck;
-use tracker::{Settlement, Ticket};
+use tracker::{Disposition, MessageTicket};
 
 /// Options of a [`RocketMqSource`].
 #[derive(Clone, Debug)]
@@ -85,7 +85,7 @@ impl SourceOptions {
 /// because RocketMQ's receipt handles are not tied to a connection.
 #[derive(Debug)]
 pub struct RocketMqSource {
-    shared: Arc<Shared>,
+    shared: Arc<SharedTracker>,
     driver: JoinHandle<()>,
     stopped: bool,
 }
@@ -131,8 +131,8 @@ impl RocketMqSource {
     async fn start_after(check: Option<StartCheck>, options: SourceOptions) -> Result<Self, StartError> {
         let subscription = Subscription { topic: options.topic.clone(), filter: options.filter.clone() };
         let consumer = Consumer::start(&options.connect, &options.group, vec![subscription]).await?;
-        let shared = Arc::new(Shared::new(&options));
-        let driver = tokio::spawn(Driver::new(Arc::clone(&shared), consumer, options).run(check));
+        let shared = Arc::new(SharedTracker::new(&options));
+        let driver = tokio::spawn(SourceDriver::new(Arc::clone(&shared), consumer, options).run(check));
         Ok(Self { shared, driver, stopped: false })
     }
 }
@@ -189,13 +189,13 @@ impl Drop for RocketMqSource {
 /// broker counts as an attempt; a group allows 17 by default (`retryMaxTimes`).
 #[derive(Debug)]
 pub struct RocketMqReceipt {
-    shared: Arc<Shared>,
+    shared: Arc<SharedTracker>,
     /// `None` once settled.
-    ticket: Option<Ticket>,
+    ticket: Option<MessageTicket>,
 }
 
 impl RocketMqReceipt {
-    fn settle(mut self, settlement: Settlement) -> Result<(), ReceiptLost> {
+    fn settle(mut self, settlement: Disposition) -> Result<(), ReceiptLost> {
         let settled = self.ticket.take().is_some_and(|ticket| self.shared.settle(ticket, settlement));
         if settled { Ok(()) } else { Err(ReceiptLost("the message's invisible time has expired".to_owned())) }
     }
@@ -203,16 +203,16 @@ impl RocketMqReceipt {
 
 impl Receipt for RocketMqReceipt {
     async fn ack(self, _permit: AckPermit) -> Result<(), ReceiptLost> {
-        self.settle(Settlement::Ack)
+        self.settle(Disposition::Ack)
     }
 
     async fn retry(self, delay: Duration) -> Result<(), ReceiptLost> {
-        self.settle(Settlement::Return(delay))
+        self.settle(Disposition::Return(delay))
     }
 
     async fn put_aside(self, _permit: AckPermit) -> Result<(), ReceiptLost> {
         let dead_letter_topic = self.shared.dead_letter_topic;
-        self.settle(if dead_letter_topic { Settlement::DeadLetter } else { Settlement::Ack })
+        self.settle(if dead_letter_topic { Disposition::DeadLetter } else { Disposition::Ack })
     }
 
     fn stays_with_broker(&self) -> bool {
@@ -227,7 +227,7 @@ impl Receipt for RocketMqReceipt {
 impl Drop for RocketMqReceipt {
     fn drop(&mut self) {
         if let Some(ticket) = self.ticket.take() {
-            self.shared.settle(ticket, Settlement::Return(Duration::ZERO));
+            self.shared.settle(ticket, Disposition::Return(Duration::ZERO));
         }
     }
 }

@@ -21,8 +21,8 @@ use consign_rocketmq::{Kind, Message, Options, Producer, StartError};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
-use self::batch::Batches;
-use self::groups::{Blocked, Groups};
+use self::batch::ProxyBatches;
+use self::groups::{Blocked, MessageGroups};
 use self::mapping::Mapping;
 use self::outcome::{outcome, refused};
 use super::CONNECT_ADVICE;
@@ -134,8 +134,8 @@ pub struct RocketMqDestination {
     accepted: Arc<[StoredStatus]>,
     origin: Instant,
     producer: Producer,
-    batches: Batches,
-    groups: Groups,
+    batches: ProxyBatches,
+    groups: MessageGroups,
     single_request_slots: Semaphore,
 }
 
@@ -160,10 +160,10 @@ impl RocketMqDestination {
         Ok(Self {
             mapping,
             origin,
-            batches: Batches::start(producer.clone(), Arc::clone(&accepted)),
+            batches: ProxyBatches::start(producer.clone(), Arc::clone(&accepted)),
             accepted,
             producer,
-            groups: Groups::default(),
+            groups: MessageGroups::default(),
             single_request_slots: Semaphore::new(SINGLE_REQUESTS_MAX),
         })
     }

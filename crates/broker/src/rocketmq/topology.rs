@@ -108,7 +108,7 @@ pub enum TopologyError {
 }
 
 /// A setting whose value in the topology (`wanted`) is not that on the broker (`found`).
-struct Difference {
+struct SettingDifference {
     argument: &'static str,
     wanted: String,
     found: String,
@@ -312,15 +312,15 @@ impl Topic {
         TopicConfig::new(self.name.as_str(), &self.kind, self.queues)
     }
 
-    fn differences(&self, found: &TopicConfig) -> Vec<Difference> {
-        let queues = |argument, found: u32| Difference {
+    fn differences(&self, found: &TopicConfig) -> Vec<SettingDifference> {
+        let queues = |argument, found: u32| SettingDifference {
             argument,
             wanted: self.queues.to_string(),
             found: found.to_string(),
         };
         let mut differences = Vec::new();
         if found.kind() != self.kind {
-            differences.push(Difference {
+            differences.push(SettingDifference {
                 argument: "message.type",
                 wanted: self.kind.to_string(),
                 found: found.kind().to_string(),
@@ -347,17 +347,17 @@ impl Group {
         GroupConfig::new(self.name.as_str(), self.ordered, self.retries)
     }
 
-    fn differences(&self, found: &GroupConfig) -> Vec<Difference> {
+    fn differences(&self, found: &GroupConfig) -> Vec<SettingDifference> {
         let mut differences = Vec::new();
         if found.ordered != self.ordered {
-            differences.push(Difference {
+            differences.push(SettingDifference {
                 argument: "consumeMessageOrderly",
                 wanted: self.ordered.to_string(),
                 found: found.ordered.to_string(),
             });
         }
         if found.retries != self.retries {
-            differences.push(Difference {
+            differences.push(SettingDifference {
                 argument: "retryMaxTimes",
                 wanted: self.retries.to_string(),
                 found: found.retries.to_string(),
@@ -367,8 +367,13 @@ impl Group {
     }
 }
 
-fn differs(what: &str, name: &str, broker: &Broker, differences: Vec<Difference>) -> Option<TopologyError> {
-    let Difference { argument, wanted, found } = differences.into_iter().next()?;
+fn differs(
+    what: &str,
+    name: &str,
+    broker: &Broker,
+    differences: Vec<SettingDifference>,
+) -> Option<TopologyError> {
+    let SettingDifference { argument, wanted, found } = differences.into_iter().next()?;
     Some(TopologyError::Differs {
         subject: format!("{what} {name:?}"),
         broker: broker.name.clone(),

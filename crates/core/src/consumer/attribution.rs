@@ -13,7 +13,7 @@
 //! that other instances could process.
 //!
 //! A database error that looks like an outage needs stronger evidence: a delivery of the same type must be
-//! applied strictly after the failure. `Round` and the `outages` fields track that order.
+//! applied strictly after the failure. `BatchRound` and the `outages` fields track that order.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use super::pacing::ParkedCount;
 use crate::delivery::{Message, Receipt};
-use crate::failure::{History, ProbeTimer, Verdict};
+use crate::failure::{FailureHistory, FailureVerdict, ProbeTimer};
 use crate::inbox::{Failed, Processed};
 use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
@@ -44,7 +44,7 @@ const TYPES_MAX: usize = 1_000;
 
 /// Identifies a delivery across its attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct DeliveryId<'a> {
+pub(super) struct DeliveryIdentity<'a> {
     event_type: &'a str,
     /// A hash of the event type and the business key or content.
     pub(super) hash: u64,
@@ -56,9 +56,9 @@ pub(super) struct Attribution {
     /// Number of deliveries applied so far. It serves as a logical clock.
     applied: u64,
     types: HashMap<String, TypeRecord>,
-    /// For each failed delivery, by [`DeliveryId::hash`], the value of `applied` at its first failure.
-    failed: History<u64, u64>,
-    /// Numbers the deliveries whose error looks like an outage, by [`DeliveryId::hash`], in the order of their
+    /// For each failed delivery, by [`DeliveryIdentity::hash`], the value of `applied` at its first failure.
+    failed: FailureHistory<u64, u64>,
+    /// Numbers the deliveries whose error looks like an outage, by [`DeliveryIdentity::hash`], in the order of their
     /// first such failure. The outage is disproved once [`TypeRecord::applied_after_outage`] reaches that number. A
     /// later success in the same batch sets the number to 0, which disproves it at once.
     outages: HashMap<u64, u64>,
@@ -82,12 +82,12 @@ struct TypeRecord {
     has_ever_worked: bool,
     /// Deliveries that failed since the last success and are not known to be poison messages.
     failed_in_a_row: HashSet<u64>,
-    circuit: Option<OpenCircuit>,
+    circuit: Option<OpenTypeCircuit>,
 }
 
 /// One attempt at a batch. Its results are recorded in the order in which they occurred.
 #[derive(Debug)]
-pub(super) struct Round {
+pub(super) struct BatchRound {
     /// The value of [`Attribution::applied`] when the attempt began.
     pub(super) applied: u64,
     /// The value of [`Attribution::outages_seen`] when the attempt began.
@@ -105,7 +105,7 @@ pub(super) enum Probing {
 }
 
 #[derive(Debug)]
-struct OpenCircuit {
+struct OpenTypeCircuit {
     probing: Probing,
     timer: ProbeTimer,
     reason: String,
@@ -122,7 +122,7 @@ pub(super) struct CircuitReport {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Admission {
+pub(super) enum DeliveryAdmission {
     /// The delivery is attempted now.
     Tried,
     /// The delivery must wait this long. The text is the circuit's latest error.
@@ -139,7 +139,7 @@ impl Probing {
     }
 }
 
-impl<'a> DeliveryId<'a> {
+impl<'a> DeliveryIdentity<'a> {
     /// Identifies a delivery by its business key, or by its content if it has no key.
     pub(super) fn new(message: &'a Message, key: Option<&str>) -> Self {
         let event_type = type_of(message);
@@ -161,7 +161,7 @@ impl Attribution {
         Self {
             applied: 0,
             types: HashMap::new(),
-            failed: History::new(REMEMBERED_MAX, STALE_AFTER),
+            failed: FailureHistory::new(REMEMBERED_MAX, STALE_AFTER),
             outages: HashMap::new(),
             outages_seen: 0,
             steady_since: now,
@@ -170,13 +170,13 @@ impl Attribution {
         }
     }
 
-    pub(super) const fn begin_round(&self) -> Round {
-        Round { applied: self.applied, outages_seen: self.outages_seen, outages: Vec::new() }
+    pub(super) const fn begin_round(&self) -> BatchRound {
+        BatchRound { applied: self.applied, outages_seen: self.outages_seen, outages: Vec::new() }
     }
 
     /// Records a failure that looks like an outage. Returns true if a delivery of the same type was applied
     /// strictly after the first such failure: a concurrent success may have preceded a real outage.
-    pub(super) fn outage_is_disproved(&mut self, id: DeliveryId<'_>, round: &mut Round) -> bool {
+    pub(super) fn outage_is_disproved(&mut self, id: DeliveryIdentity<'_>, round: &mut BatchRound) -> bool {
         if self.failed.get(&id.hash).is_none() {
             return false;
         }
@@ -189,7 +189,7 @@ impl Attribution {
     }
 
     /// Records a success as later than the failures of earlier rounds and those earlier in this round.
-    pub(super) fn record_applied_after_outages(&mut self, round: &mut Round, event_type: &str) {
+    pub(super) fn record_applied_after_outages(&mut self, round: &mut BatchRound, event_type: &str) {
         if self.outages.is_empty() {
             return;
         }
@@ -218,14 +218,14 @@ impl Attribution {
     /// Records a failure and returns its cause. `applied_at_start` is the applied count when the attempt started.
     pub(super) fn record_failure(
         &mut self,
-        id: DeliveryId<'_>,
+        id: DeliveryIdentity<'_>,
         applied_at_start: u64,
         reason: &str,
         probing: Probing,
         now: Monotonic,
-    ) -> Verdict {
+    ) -> FailureVerdict {
         if Safeguard::OthersSucceed.is_disabled_by_test() {
-            return Verdict::Poison;
+            return FailureVerdict::Poison;
         }
 
         let applied_at_first_failure = self.failed.get(&id.hash).copied();
@@ -235,20 +235,20 @@ impl Attribution {
         let verdict = if let Some(circuit) = &mut record.circuit {
             reason.clone_into(&mut circuit.reason);
             circuit.probing = probing;
-            Verdict::Systemic
+            FailureVerdict::Systemic
         } else if applied_at_first_failure.is_some_and(|first| first < record.last_applied) {
             // The delivery has failed again after another one of its type was applied. That proves it poison,
             // unless others are failing too: then a systemic failure may be starting.
-            if is_only_failure { Verdict::Poison } else { Verdict::Undecided }
+            if is_only_failure { FailureVerdict::Poison } else { FailureVerdict::Undecided }
         } else {
             record.failed_in_a_row.insert(id.hash);
             if record.failed_in_a_row.len() < FAILURES_TO_OPEN {
-                Verdict::Undecided
+                FailureVerdict::Undecided
             } else {
                 let timer = ProbeTimer::start(now, now);
                 record.circuit =
-                    Some(OpenCircuit { probing, timer, reason: reason.to_owned(), log_at: None });
-                Verdict::Systemic
+                    Some(OpenTypeCircuit { probing, timer, reason: reason.to_owned(), log_at: None });
+                FailureVerdict::Systemic
             }
         };
 
@@ -298,7 +298,7 @@ impl Attribution {
     /// Records a committed result. If its event type's circuit was open, closes the circuit and returns it.
     pub(super) fn record_result(
         &mut self,
-        id: DeliveryId<'_>,
+        id: DeliveryIdentity<'_>,
         processed: Processed,
         now: Monotonic,
     ) -> Option<CircuitReport> {
@@ -327,7 +327,7 @@ impl Attribution {
             self.outages.clear();
         }
 
-        let OpenCircuit { timer, reason, .. } = circuit;
+        let OpenTypeCircuit { timer, reason, .. } = circuit;
         Some(CircuitReport { event_type: id.event_type.to_owned(), reason, since: timer.open_since })
     }
 
@@ -344,17 +344,17 @@ impl Attribution {
     }
 
     /// Decides whether a delivery of this type is attempted now.
-    pub(super) fn admit_delivery(&mut self, event_type: &str, now: Monotonic) -> Admission {
-        let Some(record) = self.types.get_mut(event_type) else { return Admission::Tried };
+    pub(super) fn admit_delivery(&mut self, event_type: &str, now: Monotonic) -> DeliveryAdmission {
+        let Some(record) = self.types.get_mut(event_type) else { return DeliveryAdmission::Tried };
         match &mut record.circuit {
-            None => Admission::Tried,
+            None => DeliveryAdmission::Tried,
             Some(circuit) if circuit.probing == Probing::EveryDelivery || circuit.timer.is_due(now) => {
                 circuit.timer.postpone(now, ProbeTimer::INTERVAL_MIN);
-                Admission::Tried
+                DeliveryAdmission::Tried
             }
             Some(circuit) => {
                 let wait = circuit.timer.backoff(now, UNTRIED_MAX);
-                Admission::Waits(wait, circuit.reason.clone())
+                DeliveryAdmission::Waits(wait, circuit.reason.clone())
             }
         }
     }

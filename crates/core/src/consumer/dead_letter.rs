@@ -12,7 +12,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::attribution::{DeliveryId, Probing};
+use super::attribution::{DeliveryIdentity, Probing};
 use super::blocking::may_have_copy;
 use super::failure::HELD_FOR;
 #[cfg(feature = "mutants")]
@@ -21,7 +21,7 @@ use super::worker::{Report, RetryPlan, TRIES_IN_MEMORY, Worker};
 use super::{DeadLetters, News, WorkerContext};
 use crate::delivery::{Delivery, Message, Receipt, is_record_header};
 use crate::event::{Aggregate, Event, EventId};
-use crate::failure::Verdict;
+use crate::failure::FailureVerdict;
 use crate::filter::DuplicateFilter;
 use crate::inbox::{Failed, ProcessError};
 use crate::lease::Publish;
@@ -32,7 +32,7 @@ use crate::route::Route;
 use crate::safeguard::Safeguard;
 
 /// The facts of a dead letter that are needed after its receipt was used.
-struct Letter<'a> {
+struct DeadLetterFacts<'a> {
     message: Message,
     key: Option<&'a str>,
     reason: String,
@@ -40,7 +40,7 @@ struct Letter<'a> {
     may_have_copy: bool,
 }
 
-impl<'a> Letter<'a> {
+impl<'a> DeadLetterFacts<'a> {
     fn of<R: Receipt>(failed: &Failed<R>, key: Option<&'a str>) -> Self {
         Self {
             message: failed.message.clone(),
@@ -112,14 +112,14 @@ where
             let mut attribution = self.attribution();
             let applied_at_start = attribution.applied_count();
             attribution.record_failure(
-                DeliveryId::new(&failed.message, None),
+                DeliveryIdentity::new(&failed.message, None),
                 applied_at_start,
                 &reason,
                 Probing::after(&failed),
                 now,
             )
         };
-        if verdict == Verdict::Poison {
+        if verdict == FailureVerdict::Poison {
             return Some(failed);
         }
 
@@ -137,8 +137,8 @@ where
         }
 
         let delay = match verdict {
-            Verdict::Systemic => self.systemic_delay(&failed),
-            Verdict::Poison | Verdict::Undecided => HELD_FOR,
+            FailureVerdict::Systemic => self.systemic_delay(&failed),
+            FailureVerdict::Poison | FailureVerdict::Undecided => HELD_FOR,
         };
         let wait = RetryPlan { reason: ParkReason::Held, attempts: attempt, delay, in_memory: true };
         for tries in 1.. {
@@ -170,7 +170,7 @@ where
         };
 
         let publish = self.dead_letter_publish(&failed.message, &reason, route.clone());
-        let letter = Letter::of(&failed, key);
+        let letter = DeadLetterFacts::of(&failed, key);
         let outcome = destination.publish(PublishMode::Window, publish).await;
 
         let ack = match &outcome {
@@ -210,7 +210,7 @@ where
         key: Option<&str>,
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
-        let letter = Letter::of(&failed, key);
+        let letter = DeadLetterFacts::of(&failed, key);
         match failed.record_dead(self.inbox.store(), &self.name, key).await {
             Ok(ack) => {
                 self.record_dead_letter(letter, ack.is_ok(), report).await;
@@ -224,13 +224,18 @@ where
     }
 
     /// Reports and counts a stored dead letter, and forgets the failures of its delivery.
-    async fn record_dead_letter(&self, letter: Letter<'_>, is_acknowledged: bool, report: &mut Report) {
-        let Letter { message, key, reason, may_have_copy } = letter;
+    async fn record_dead_letter(
+        &self,
+        letter: DeadLetterFacts<'_>,
+        is_acknowledged: bool,
+        report: &mut Report,
+    ) {
+        let DeadLetterFacts { message, key, reason, may_have_copy } = letter;
         self.surroundings.tell_about(message.id.as_deref(), &News::Dead { key, reason: &reason });
         if may_have_copy {
             self.remove_copy(&message, key).await;
         }
-        self.attribution().forget_delivery(DeliveryId::new(&message, key).hash);
+        self.attribution().forget_delivery(DeliveryIdentity::new(&message, key).hash);
         if let Some(key) = key {
             self.forget_attempts(&message, key);
         }

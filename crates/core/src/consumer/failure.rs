@@ -1,6 +1,6 @@
 //! Decides whether a failed or out-of-order delivery is retried, parked or dead-lettered.
 //!
-//! The decision depends on the [`Verdict`], which compares the failure with the results of other messages:
+//! The decision depends on the [`FailureVerdict`], which compares the failure with the results of other messages:
 //!
 //! - `Poison`: others succeed, so the message is at fault. It is retried, and dead-lettered after its last
 //!   attempt.
@@ -11,19 +11,19 @@
 //! A message that arrives before an earlier version of its aggregate (a *gap*) is parked to wait for it.
 //!
 //! A delivery that *stays with the broker* is returned there for its retries, for example to keep the order of a
-//! FIFO group. A [`Round`] is one attempt at a batch. It shows which successes came before a failure, and which
+//! FIFO group. A [`BatchRound`] is one attempt at a batch. It shows which successes came before a failure, and which
 //! after.
 
 use std::time::Duration;
 
-use super::attribution::{Admission, CircuitReport, DeliveryId, Probing, Round, type_of};
+use super::attribution::{BatchRound, CircuitReport, DeliveryAdmission, DeliveryIdentity, Probing, type_of};
 use super::worker::{Report, RetryPlan, Worker};
 use super::{AnyReceipt, News, WorkerContext, attempts};
 use crate::delivery::{Message, Receipt};
-use crate::failure::Verdict;
+use crate::failure::FailureVerdict;
 use crate::filter::DuplicateFilter;
 use crate::guard::Step;
-use crate::inbox::{Cause, Committed, Failed, ProcessError, Processed, Unit};
+use crate::inbox::{Committed, Failed, FailureOrigin, ProcessError, Processed, Unit};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkDelivery, ParkReason, Parking, StoreError};
 use crate::safeguard::Safeguard;
@@ -52,7 +52,7 @@ where
         let now = self.surroundings.now();
         for unit in units {
             let admission = self.attribution().admit_delivery(type_of(&unit.delivery.message), now);
-            let Admission::Waits(delay, reason) = admission else {
+            let DeliveryAdmission::Waits(delay, reason) = admission else {
                 admitted.push(unit);
                 continue;
             };
@@ -75,7 +75,7 @@ where
     }
 
     /// Records a committed result, and wakes the deliveries that were waiting for a success.
-    pub(super) fn record_result<R>(&self, committed: &Committed<R>, key: &str, round: &mut Round) {
+    pub(super) fn record_result<R>(&self, committed: &Committed<R>, key: &str, round: &mut BatchRound) {
         let now = self.surroundings.now();
         let processed = committed.processed;
         let (closed_circuit, wakes_held) = {
@@ -83,8 +83,11 @@ where
             if processed == Processed::Applied {
                 attribution.record_applied_after_outages(round, type_of(&committed.message));
             }
-            let closed_circuit =
-                attribution.record_result(DeliveryId::new(&committed.message, Some(key)), processed, now);
+            let closed_circuit = attribution.record_result(
+                DeliveryIdentity::new(&committed.message, Some(key)),
+                processed,
+                now,
+            );
             (closed_circuit, attribution.should_wake_held(processed))
         };
         if closed_circuit.is_some() || wakes_held {
@@ -102,14 +105,14 @@ where
         failed: Failed<R>,
         operation: &Operation,
         overdue: bool,
-        round: &mut Round,
+        round: &mut BatchRound,
         report: &mut Report,
     ) -> Option<Failed<R>> {
         report.course.refused += 1;
         self.report_news(&News::Refused { operation, error: &failed.error, message: &failed.message });
 
         let mut failed = self.with_attempt_number(failed, Some(&operation.key));
-        if failed.cause == Cause::BeforeCutoff {
+        if failed.cause == FailureOrigin::BeforeCutoff {
             // The event is older than the last marker purge, so it may have been applied before. Always use
             // the dead-letter table: an operator can release the message only from there.
             return self.store_dead_letter(failed, Some(&operation.key), report).await.err();
@@ -136,18 +139,18 @@ where
             RetryPlan { reason: ParkReason::Held, attempts, delay: HELD_FOR, in_memory: !handler_failed };
 
         let plan = match verdict {
-            Verdict::Poison if is_last_attempt && handler_failed => {
+            FailureVerdict::Poison if is_last_attempt && handler_failed => {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
-            Verdict::Poison | Verdict::Undecided if !is_last_attempt && handler_failed => {
+            FailureVerdict::Poison | FailureVerdict::Undecided if !is_last_attempt && handler_failed => {
                 self.plan_for_retry(attempt)
             }
-            Verdict::Poison => held,
-            Verdict::Undecided => {
+            FailureVerdict::Poison => held,
+            FailureVerdict::Undecided => {
                 self.attribution().record_held_delivery();
                 held
             }
-            Verdict::Systemic => RetryPlan {
+            FailureVerdict::Systemic => RetryPlan {
                 attempts: attempt - 1,
                 delay: self.systemic_delay(&failed),
                 in_memory: true,
@@ -177,8 +180,13 @@ where
     }
 
     /// Attributes a failure. A database error becomes a handler failure if the message provably causes it.
-    fn attribute_failure<R: Receipt>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Verdict {
-        let id = DeliveryId::new(&failed.message, Some(key));
+    fn attribute_failure<R: Receipt>(
+        &self,
+        failed: &mut Failed<R>,
+        key: &str,
+        round: &mut BatchRound,
+    ) -> FailureVerdict {
+        let id = DeliveryIdentity::new(&failed.message, Some(key));
         let now = self.surroundings.now();
         let mut attribution = self.attribution();
         let verdict = attribution.record_failure(
@@ -192,7 +200,7 @@ where
         // Only one case needs more evidence: an error that looks like an outage or a schema error, although
         // just the handler's statement failed.
         let (
-            Cause::Statement,
+            FailureOrigin::Statement,
             ProcessError::Store(
                 StoreError::Unavailable(text) | StoreError::Contended(text) | StoreError::Schema(text),
             ),
@@ -203,14 +211,15 @@ where
 
         // It was no outage if a message of the same type has been applied since this one first had such an error.
         let disproved = attribution.outage_is_disproved(id, round);
-        if verdict == Verdict::Poison && disproved || Safeguard::OutageNeedsLaterSuccess.is_disabled_by_test()
+        if verdict == FailureVerdict::Poison && disproved
+            || Safeguard::OutageNeedsLaterSuccess.is_disabled_by_test()
         {
             failed.error = ProcessError::Handler(format!(
                 "the database rejects this message and accepts others: {text}"
             ));
-            return Verdict::Poison;
+            return FailureVerdict::Poison;
         }
-        if verdict == Verdict::Poison { Verdict::Undecided } else { verdict }
+        if verdict == FailureVerdict::Poison { FailureVerdict::Undecided } else { verdict }
     }
 
     /// Dead-letters the delivery. If that fails, schedules another attempt instead.

@@ -32,7 +32,7 @@ pub struct Bounds {
 }
 
 #[derive(Debug)]
-struct Waiting<R, H> {
+struct WaitingUnit<R, H> {
     unit: Unit<R, H>,
     /// The delivery failed before, so it runs alone and cannot roll back another batch.
     suspect: bool,
@@ -67,8 +67,8 @@ pub struct Course {
 }
 
 #[derive(Debug)]
-struct Queue<R, H> {
-    waiting: VecDeque<Waiting<R, H>>,
+struct WorkerQueue<R, H> {
+    waiting: VecDeque<WaitingUnit<R, H>>,
     busy: bool,
     /// Maximum size of the next batch.
     target: usize,
@@ -79,15 +79,19 @@ struct Queue<R, H> {
 /// The worker queues of one consumer.
 #[derive(Debug)]
 pub struct WorkerQueues<R, H> {
-    queues: Vec<Queue<R, H>>,
+    queues: Vec<WorkerQueue<R, H>>,
     bounds: Bounds,
 }
 
 impl<R, H> WorkerQueues<R, H> {
     /// Creates `count` empty queues, at least one.
     pub fn new(count: usize, bounds: Bounds) -> Self {
-        let queue =
-            || Queue { waiting: VecDeque::new(), busy: false, target: bounds.rows, duplicate_share: 0.0 };
+        let queue = || WorkerQueue {
+            waiting: VecDeque::new(),
+            busy: false,
+            target: bounds.rows,
+            duplicate_share: 0.0,
+        };
         Self { queues: (0..count.max(1)).map(|_| queue()).collect(), bounds }
     }
 
@@ -104,10 +108,10 @@ impl<R, H> WorkerQueues<R, H> {
                 ParkReason::Held => message.delivery_count > 1,
                 ParkReason::Gap | ParkReason::Requeued => false,
             });
-        self.push(&affinity, Waiting { unit, suspect, overdue, redelivered });
+        self.push(&affinity, WaitingUnit { unit, suspect, overdue, redelivered });
     }
 
-    fn push(&mut self, affinity: &str, waiting: Waiting<R, H>) {
+    fn push(&mut self, affinity: &str, waiting: WaitingUnit<R, H>) {
         let mut hasher = DefaultHasher::new();
         affinity.hash(&mut hasher);
         let count = self.queues.len() as u64;
@@ -134,7 +138,7 @@ impl<R, H> WorkerQueues<R, H> {
 
     /// Takes the next batch from an idle queue. The batch must be full unless `partial` is true.
     pub fn take(&mut self, partial: bool) -> Option<Batch<R, H>> {
-        let ready = |queue: &Queue<R, H>| {
+        let ready = |queue: &WorkerQueue<R, H>| {
             !queue.busy && !queue.waiting.is_empty() && (partial || queue.waiting.len() >= queue.target)
         };
         let index = self.queues.iter().position(ready)?;
@@ -219,9 +223,9 @@ mod tests {
         Unit { delivery: Delivery { message, receipt: () }, operation, handler: () }
     }
 
-    fn waiting(key: &str, bytes: usize) -> Waiting<(), ()> {
+    fn waiting(key: &str, bytes: usize) -> WaitingUnit<(), ()> {
         let message = Message { body: Bytes::from(vec![b'x'; bytes]), ..Message::default() };
-        Waiting { unit: unit(key, message), suspect: false, overdue: false, redelivered: false }
+        WaitingUnit { unit: unit(key, message), suspect: false, overdue: false, redelivered: false }
     }
 
     fn one_queue(keys: &[&str]) -> WorkerQueues<(), ()> {
@@ -283,7 +287,7 @@ mod tests {
     #[test]
     fn a_suspected_poison_message_runs_alone() {
         let mut queues = one_queue(&["a"]);
-        queues.push("s", Waiting { suspect: true, ..waiting("s", 1) });
+        queues.push("s", WaitingUnit { suspect: true, ..waiting("s", 1) });
         queues.push("b", waiting("b", 1));
 
         for expected in [["a"], ["s"], ["b"]] {
@@ -314,7 +318,7 @@ mod tests {
     #[test]
     fn a_redelivery_is_looked_up_first() {
         let mut queues = one_queue(&["a"]);
-        queues.push("b", Waiting { redelivered: true, ..waiting("b", 1) });
+        queues.push("b", WaitingUnit { redelivered: true, ..waiting("b", 1) });
 
         assert!(queues.take(true).unwrap().look_first);
     }

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::attempts::{self, Attempts};
-use super::attribution::{Attribution, CircuitReport, Round};
+use super::attribution::{Attribution, BatchRound, CircuitReport};
 use super::blocking::may_have_copy;
 #[cfg(feature = "mutants")]
 use super::mutants;
@@ -21,7 +21,9 @@ use super::{
 };
 use crate::delivery::{Delivery, Message, Receipt};
 use crate::filter::{DuplicateFilter, Hint};
-use crate::inbox::{Cause, Committed, Concluded, Failed, Handler, Inbox, ProcessError, Processed, Unit};
+use crate::inbox::{
+    Committed, Concluded, Failed, FailureOrigin, Handler, Inbox, ProcessError, Processed, Unit,
+};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkReason, Parking, StoreError};
 use crate::safeguard::Safeguard;
@@ -194,7 +196,8 @@ where
                     Err(failed) => match &failed.error {
                         // A schema error, or only the handler's statement failed: the message may be the cause.
                         ProcessError::Store(error)
-                            if matches!(error, StoreError::Schema(_)) || failed.cause == Cause::Statement =>
+                            if matches!(error, StoreError::Schema(_))
+                                || failed.cause == FailureOrigin::Statement =>
                         {
                             self.handle_failure(failed, &operation, overdue, &mut round, report).await
                         }
@@ -269,7 +272,7 @@ where
         let mut kept = Vec::new();
         let mut unavailable = false;
         for (failed, operation, handler) in in_memory {
-            if failed.cause == Cause::NotBegun {
+            if failed.cause == FailureOrigin::NotBegun {
                 // Parking may work on another connection, but would let later messages overtake a healthy one.
                 unavailable |= tries >= TRIES_IN_MEMORY;
                 kept.push((failed, operation, handler));
@@ -374,7 +377,7 @@ where
         &self,
         committed: Committed<R>,
         operation: &Operation,
-        round: &mut Round,
+        round: &mut BatchRound,
         report: &mut Report,
     ) -> Option<Failed<R>> {
         let key = &operation.key;

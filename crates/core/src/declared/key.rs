@@ -11,11 +11,11 @@ use crate::value::{Value, ValueType};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyTemplate {
     text: String,
-    parts: Vec<Part>,
+    parts: Vec<BusinessKeyPart>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Part {
+enum BusinessKeyPart {
     Literal(String),
     Placeholder(String),
 }
@@ -126,25 +126,25 @@ impl KeyTemplate {
         while let Some(open) = rest.find('{') {
             let (literal, tail) = rest.split_at(open);
             if !literal.is_empty() {
-                parts.push(Part::Literal(literal.into()));
-            } else if matches!(parts.last(), Some(Part::Placeholder(_))) {
+                parts.push(BusinessKeyPart::Literal(literal.into()));
+            } else if matches!(parts.last(), Some(BusinessKeyPart::Placeholder(_))) {
                 return Err(InvalidKey::Adjacent { template: template.into() });
             }
             let (name, after) = tail[1..].split_once('}').ok_or_else(brace)?;
-            parts.push(Part::Placeholder(name.into()));
+            parts.push(BusinessKeyPart::Placeholder(name.into()));
             rest = after;
         }
         if !rest.is_empty() {
-            parts.push(Part::Literal(rest.into()));
+            parts.push(BusinessKeyPart::Literal(rest.into()));
         }
 
         let unpaired = parts.iter().any(|part| match part {
-            Part::Literal(text) | Part::Placeholder(text) => text.contains(['{', '}']),
+            BusinessKeyPart::Literal(text) | BusinessKeyPart::Placeholder(text) => text.contains(['{', '}']),
         });
         if unpaired {
             return Err(brace());
         }
-        if !parts.iter().any(|part| matches!(part, Part::Placeholder(_))) {
+        if !parts.iter().any(|part| matches!(part, BusinessKeyPart::Placeholder(_))) {
             return Err(InvalidKey::Constant { template: template.into() });
         }
 
@@ -159,8 +159,8 @@ impl KeyTemplate {
     /// Returns the placeholder names in order.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match part {
-            Part::Placeholder(name) => Some(name.as_str()),
-            Part::Literal(_) => None,
+            BusinessKeyPart::Placeholder(name) => Some(name.as_str()),
+            BusinessKeyPart::Literal(_) => None,
         })
     }
 
@@ -168,8 +168,8 @@ impl KeyTemplate {
     /// stored keys, never to write a marker.
     pub fn fill<'t>(&self, mut texts: impl Iterator<Item = &'t str>) -> String {
         let parts = self.parts.iter().map(|part| match part {
-            Part::Literal(literal) => literal.as_str(),
-            Part::Placeholder(_) => texts.next().unwrap_or_default(),
+            BusinessKeyPart::Literal(literal) => literal.as_str(),
+            BusinessKeyPart::Placeholder(_) => texts.next().unwrap_or_default(),
         });
         parts.collect()
     }
@@ -183,7 +183,7 @@ impl KeyTemplate {
     pub fn check(&self, bindings: &Bindings) -> Result<(), InvalidKey> {
         let template = || self.text.clone();
         for part in &self.parts {
-            let Part::Placeholder(name) = part else { continue };
+            let BusinessKeyPart::Placeholder(name) = part else { continue };
             if !bindings.known_names().any(|known| known == name) {
                 let fix = bindings.fix_for(name);
                 return Err(InvalidKey::UnknownName { template: template(), name: name.clone(), fix });
@@ -208,8 +208,8 @@ impl KeyTemplate {
         let mut key = String::new();
         for (index, part) in self.parts.iter().enumerate() {
             match part {
-                Part::Literal(literal) => key.push_str(literal),
-                Part::Placeholder(name) => {
+                BusinessKeyPart::Literal(literal) => key.push_str(literal),
+                BusinessKeyPart::Placeholder(name) => {
                     let text = key_text(name, fields.get(name).unwrap_or(&Value::Null))?;
                     // The separator must first occur right after the value. `contains` would miss an overlap, such
                     // as the value `a:` before the separator `::`.
@@ -236,7 +236,7 @@ impl KeyTemplate {
     /// none, because the template's fixed suffix shows where its value ends.
     fn separator_after(&self, index: usize) -> Option<&str> {
         match (self.parts.get(index + 1), self.parts.get(index + 2)) {
-            (Some(Part::Literal(separator)), Some(_)) => Some(separator),
+            (Some(BusinessKeyPart::Literal(separator)), Some(_)) => Some(separator),
             _ => None,
         }
     }

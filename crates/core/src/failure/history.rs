@@ -14,7 +14,7 @@ const EVICTION_INTERVAL: Duration = Duration::from_mins(1);
 /// What is known about each failed message. A full history takes no further message, which is then not
 /// dead-lettered until there is space.
 #[derive(Debug)]
-pub(crate) struct History<K, V> {
+pub(crate) struct FailureHistory<K, V> {
     /// Each value, and when it was recorded.
     entries: BTreeMap<K, (V, Monotonic)>,
     capacity: usize,
@@ -23,7 +23,7 @@ pub(crate) struct History<K, V> {
     next_eviction: Monotonic,
 }
 
-impl<K: Ord, V> History<K, V> {
+impl<K: Ord, V> FailureHistory<K, V> {
     pub(crate) fn new(capacity: usize, stale_after: Duration) -> Self {
         Self { entries: BTreeMap::new(), capacity, stale_after, next_eviction: Monotonic::default() }
     }
@@ -66,7 +66,7 @@ mod tests {
     #[test]
     fn a_full_history_updates_its_entries_and_takes_new_ones_only_in_place_of_stale_ones() {
         let at = |minutes| Monotonic::new(Duration::from_mins(minutes));
-        let mut history = History::new(2, Duration::from_mins(10));
+        let mut history = FailureHistory::new(2, Duration::from_mins(10));
         history.record(at(0), "stale", 1);
         history.record(at(0), "failing", 1);
 

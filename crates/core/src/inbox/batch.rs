@@ -12,17 +12,17 @@
 use std::collections::{HashMap, VecDeque};
 
 use crate::inbox::transaction::{self, Halt, classify};
-use crate::inbox::{Cause, Failure, Handler, ProcessError, Processed, Success, Work};
+use crate::inbox::{FailureOrigin, Handler, InboxFailure, ProcessError, Processed, Success, Work};
 use crate::ports::{InboxStore, StoreError};
 use crate::safeguard::Safeguard;
 
 /// Maximum number of runs of a group that is rolled back because of other transactions.
 const CONTENDED_TRIES: u32 = 5;
 
-type Outcome = Result<Success, Failure>;
+type OperationResult = Result<Success, InboxFailure>;
 
 /// Indexes of operations with distinct keys that run in one transaction.
-struct Group {
+struct OperationGroup {
     members: Vec<usize>,
     /// Whether to read the markers first.
     read_markers: bool,
@@ -31,12 +31,12 @@ struct Group {
 }
 
 /// Returns one result per operation, in order. `look_first` reads the markers before the first transaction.
-pub(super) async fn run<S, H>(store: &S, work: &[Work<'_, H>], look_first: bool) -> Vec<Outcome>
+pub(super) async fn run<S, H>(store: &S, work: &[Work<'_, H>], look_first: bool) -> Vec<OperationResult>
 where
     S: InboxStore,
     H: Handler<S::Transaction>,
 {
-    let mut batch = Batch { store, work, results: vec![None; work.len()] };
+    let mut batch = InboxBatch { store, work, results: vec![None; work.len()] };
     let mut queue = rounds(work, look_first);
     while let Some(group) = queue.pop_front() {
         if group.members.len() > 1 && batch.follows_failures(group.members[0]) {
@@ -54,8 +54,8 @@ where
 }
 
 /// Puts operations with the same key into successive groups, so that later ones find the first one's marker.
-fn rounds<H>(work: &[Work<'_, H>], look_first: bool) -> VecDeque<Group> {
-    let mut rounds: VecDeque<Group> = VecDeque::new();
+fn rounds<H>(work: &[Work<'_, H>], look_first: bool) -> VecDeque<OperationGroup> {
+    let mut rounds: VecDeque<OperationGroup> = VecDeque::new();
     let mut seen: HashMap<&str, usize> = HashMap::new();
     for (index, work) in work.iter().enumerate() {
         let mut round = *seen.entry(work.operation.key.as_str()).and_modify(|round| *round += 1).or_insert(0);
@@ -63,7 +63,11 @@ fn rounds<H>(work: &[Work<'_, H>], look_first: bool) -> VecDeque<Group> {
             round = 0;
         }
         if round == rounds.len() {
-            rounds.push_back(Group { members: Vec::new(), read_markers: look_first || round > 0, tries: 0 });
+            rounds.push_back(OperationGroup {
+                members: Vec::new(),
+                read_markers: look_first || round > 0,
+                tries: 0,
+            });
         }
         rounds[round].members.push(index);
     }
@@ -71,35 +75,39 @@ fn rounds<H>(work: &[Work<'_, H>], look_first: bool) -> VecDeque<Group> {
 }
 
 /// Splits a group at the given indexes, and puts the pieces at the front of the queue in order.
-fn split(mut group: Group, places: &[usize], queue: &mut VecDeque<Group>) {
+fn split(mut group: OperationGroup, places: &[usize], queue: &mut VecDeque<OperationGroup>) {
     for &place in places.iter().rev() {
         let members = group.members.split_off(place);
-        queue.push_front(Group { members, read_markers: group.read_markers, tries: 0 });
+        queue.push_front(OperationGroup { members, read_markers: group.read_markers, tries: 0 });
     }
-    queue.push_front(Group { tries: 0, ..group });
+    queue.push_front(OperationGroup { tries: 0, ..group });
 }
 
-struct Batch<'a, S, H> {
+struct InboxBatch<'a, S, H> {
     store: &'a S,
     work: &'a [Work<'a, H>],
-    results: Vec<Option<Outcome>>,
+    results: Vec<Option<OperationResult>>,
 }
 
-impl<S, H> Batch<'_, S, H>
+impl<S, H> InboxBatch<'_, S, H>
 where
     S: InboxStore,
     H: Handler<S::Transaction>,
 {
     /// Returns whether the handlers of the two operations before this one have failed.
     fn follows_failures(&self, index: usize) -> bool {
-        let has_failed = |result: &Option<Outcome>| {
-            matches!(result, Some(Err(Failure { error: ProcessError::Handler(_), .. })))
+        let has_failed = |result: &Option<OperationResult>| {
+            matches!(result, Some(Err(InboxFailure { error: ProcessError::Handler(_), .. })))
         };
         self.results[..index].last_chunk::<2>().is_some_and(|previous| previous.iter().all(has_failed))
     }
 
     /// Attempts one group. An error is a database failure that affects all remaining groups.
-    async fn attempt_group(&mut self, mut group: Group, queue: &mut VecDeque<Group>) -> Result<(), Failure> {
+    async fn attempt_group(
+        &mut self,
+        mut group: OperationGroup,
+        queue: &mut VecDeque<OperationGroup>,
+    ) -> Result<(), InboxFailure> {
         if group.read_markers {
             let halt = self.read_markers(&mut group).await;
             if let Err(halt) = halt {
@@ -132,7 +140,7 @@ where
     }
 
     /// Reads the markers, and removes duplicates and conflicts from the group.
-    async fn read_markers(&mut self, group: &mut Group) -> Result<(), Halt> {
+    async fn read_markers(&mut self, group: &mut OperationGroup) -> Result<(), Halt> {
         let operations: Vec<_> = group.members.iter().map(|&index| self.work[index].operation).collect();
         let markers = self.store.markers(&operations).await;
         let markers = markers.map_err(|error| {
@@ -164,7 +172,7 @@ where
                 // The message is valid. It waits until the config includes that comparison version.
                 Err(unknown) => Err(ProcessError::Store(StoreError::Schema(unknown.to_string()))),
             };
-            self.results[index] = Some(result.map(Success::from).map_err(Failure::from));
+            self.results[index] = Some(result.map(Success::from).map_err(InboxFailure::from));
         }
 
         group.members = without_marker;
@@ -176,9 +184,9 @@ where
     fn handle_halt(
         &mut self,
         halt: Halt,
-        mut group: Group,
-        queue: &mut VecDeque<Group>,
-    ) -> Result<(), Failure> {
+        mut group: OperationGroup,
+        queue: &mut VecDeque<OperationGroup>,
+    ) -> Result<(), InboxFailure> {
         group.tries += 1;
         match halt {
             // A key already has a marker.
@@ -209,7 +217,10 @@ where
                 queue.push_front(group);
             }
             Halt::NotBegun(error) => {
-                return Err(Failure { error: ProcessError::Store(error), cause: Cause::NotBegun });
+                return Err(InboxFailure {
+                    error: ProcessError::Store(error),
+                    cause: FailureOrigin::NotBegun,
+                });
             }
             Halt::Database(error) => {
                 self.fail_members(&group.members, &error);
@@ -231,7 +242,7 @@ where
         }
     }
 
-    fn fail_the_rest(&mut self, failure: &Failure) {
+    fn fail_the_rest(&mut self, failure: &InboxFailure) {
         for result in &mut self.results {
             result.get_or_insert_with(|| Err(failure.clone()));
         }

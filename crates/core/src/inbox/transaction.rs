@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use crate::guard::{Progress, Verdict};
 use crate::inbox::{
-    Cause, EachFailed, Failure, Handler, HandlerError, ProcessError, Processed, SkipWarning, Success, Work,
-    cutoff,
+    EachFailed, FailureOrigin, Handler, HandlerError, InboxFailure, ProcessError, Processed, SkipWarning,
+    Success, Work, cutoff,
 };
 use crate::internal::REPROCESSED_HEADER;
 use crate::ports::{Advance, CommitError, InboxStore, InboxTransaction, Mark, StoreError};
@@ -22,7 +22,7 @@ pub(super) enum Halt {
     MarkerExists,
     /// The operation at this index was not applied. Its result is final only if it ran alone. A conflict is still
     /// to be recorded.
-    Operation(usize, Result<Success, Failure>),
+    Operation(usize, Result<Success, InboxFailure>),
     /// An operation failed, but it is not known which.
     UnknownOperation,
     /// The database failed, regardless of the operations.
@@ -93,7 +93,11 @@ async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
 
         // An error of the application's own, such as a timeout, does not show that the message's data is wrong.
         if is_type_erased && matches!(error, ProcessError::Handler(_)) && !tx.only_statement_failed().await {
-            return Err(blame_operation(work.len(), at, Failure { error, cause: Cause::Application }));
+            return Err(blame_operation(
+                work.len(),
+                at,
+                InboxFailure { error, cause: FailureOrigin::Application },
+            ));
         }
 
         // An error that looks like an outage may come from one handler's statement, if the transaction still
@@ -106,7 +110,11 @@ async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
         ) && !Safeguard::StatementErrorIsIsolated.is_disabled_by_test()
             && tx.only_statement_failed().await
         {
-            return Err(blame_operation(work.len(), at, Failure { error, cause: Cause::Statement }));
+            return Err(blame_operation(
+                work.len(),
+                at,
+                InboxFailure { error, cause: FailureOrigin::Statement },
+            ));
         }
         return Err(halt_for_error(work.len(), at, error));
     }
@@ -128,7 +136,7 @@ async fn check_cutoff<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]
         found.and_then(|time| work.iter().position(|work| cutoff::precedes(work.message, time)));
     let Some(at) = first_too_old else { return Ok(()) };
     let error = ProcessError::Handler(cutoff::REASON.into());
-    Err(Halt::Operation(at, Err(Failure { error, cause: Cause::BeforeCutoff })))
+    Err(Halt::Operation(at, Err(InboxFailure { error, cause: FailureOrigin::BeforeCutoff })))
 }
 
 /// Inserts the markers in byte order of their keys, so that concurrent transactions cannot deadlock.
@@ -185,7 +193,7 @@ async fn check_guards<'a, Tx: InboxTransaction, H: Handler<Tx>>(
                 from.map_or_else(|| "nothing".to_owned(), |from| format!("{from:?}"))
             ))),
         };
-        return Err(Halt::Operation(at, result.map_err(Failure::from)));
+        return Err(Halt::Operation(at, result.map_err(InboxFailure::from)));
     }
     Ok(advances)
 }
@@ -254,7 +262,7 @@ pub(super) fn halt_for_error(operations: usize, at: Option<usize>, error: Proces
 }
 
 /// Attributes a failure to one operation. In a batch of one, its index is known even without `at`.
-fn blame_operation(operations: usize, at: Option<usize>, failure: Failure) -> Halt {
+fn blame_operation(operations: usize, at: Option<usize>, failure: InboxFailure) -> Halt {
     match at {
         Some(at) => Halt::Operation(at, Err(failure)),
         None if operations == 1 => Halt::Operation(0, Err(failure)),

@@ -31,7 +31,7 @@ use crate::ports::Claimed;
 use crate::settle::{Settlement, Transition, Trial};
 use crate::source::LISTED_MAX;
 use crate::source::pacing::Pacing;
-use crate::source::pass::{Pass, Phase};
+use crate::source::pass::{Pass, PassPhase};
 use crate::time::Monotonic;
 
 /// The pause between two reads while the leader waits for stray claims.
@@ -106,7 +106,7 @@ pub struct Fetched {
 
 /// What the leader remembers about its reads under one leader lease.
 #[derive(Debug, Default)]
-pub(super) struct Reading {
+pub(super) struct ReadState {
     /// The cursor and the horizon, both values of `sequence`.
     pass: Pass<i64, i64>,
     /// The time that the queries of this pass have taken.
@@ -127,7 +127,7 @@ pub(super) struct Reading {
     locks: Locks,
 }
 
-impl Reading {
+impl ReadState {
     /// Starts over, because the lease of a row has ended without a result.
     pub(super) fn record_expiry(&mut self) {
         self.may_repeat = true;
@@ -144,7 +144,7 @@ impl Reading {
         self.has_skipped_rows |= fetched.skipped > 0;
         self.pass.rows += rows;
         self.pass.advance(fetched.last, fetched.more, self.pass.keeps_serial_order());
-        if self.pass.phase == Phase::Complete {
+        if self.pass.phase == PassPhase::Complete {
             self.complete_pass(now);
         }
     }
@@ -174,9 +174,9 @@ pub struct InSequence<'l>(pub &'l mut Leader);
 
 impl InSequence<'_> {
     /// Returns the state of the reads, which is created at the first use under each leader lease.
-    fn reading(&mut self) -> &mut Reading {
+    fn reading(&mut self) -> &mut ReadState {
         let may_repeat = self.0.inherited > 0;
-        self.0.reading.get_or_insert_with(|| Reading { may_repeat, ..Reading::default() })
+        self.0.reading.get_or_insert_with(|| ReadState { may_repeat, ..ReadState::default() })
     }
 
     /// Decides what to read for the engine's request.

@@ -106,7 +106,7 @@ impl Blockers {
 
 /// When a blocked aggregate is worth reading again.
 #[derive(Clone, Copy, Debug)]
-enum Until {
+enum BlockedUntil {
     Time(Monotonic),
     /// The engine holds at most this many of its rows.
     Held(usize),
@@ -114,7 +114,7 @@ enum Until {
 
 /// The rows of a page that do not simply stay in the table.
 #[derive(Debug, Default)]
-pub(super) struct Admitted {
+pub(super) struct AdmittedRows {
     /// The rows to publish, and those that cannot be read.
     pub(super) rows: Vec<Row>,
     /// The rows that go to the retry table, in their order.
@@ -126,7 +126,7 @@ pub(super) struct Admitted {
 pub(super) struct Aggregates {
     /// The number of rows that the engine holds of each aggregate.
     held: HashMap<OrderKey, usize>,
-    blocked: BTreeMap<OrderKey, Until>,
+    blocked: BTreeMap<OrderKey, BlockedUntil>,
     /// The blocked aggregates that wait for the retry table.
     behind_copies: HashMap<AggregateName, OrderKey>,
     /// The aggregates whose rows remain possible duplicates: they were blocked, and so not read, during the pass that
@@ -159,7 +159,7 @@ impl Aggregates {
     pub(super) fn copy_finished(&mut self, name: &AggregateName) {
         if let Some(until) = self.behind_copies.remove(name).and_then(|key| self.blocked.get_mut(&key)) {
             // A time in the past, so that the next pass unblocks the aggregate.
-            *until = Until::Time(Monotonic::default());
+            *until = BlockedUntil::Time(Monotonic::default());
         }
     }
 
@@ -192,7 +192,7 @@ impl Aggregates {
         rows: Vec<Row>,
         blockers: &Blockers,
         table: Table,
-    ) -> Admitted {
+    ) -> AdmittedRows {
         let overtaking = blockers.overtaking(&rows);
         // If an aggregate is listed several times, `Dead` outweighs `Unsent`.
         let mut in_retry_table = HashMap::<&AggregateName, RetryState>::new();
@@ -201,8 +201,8 @@ impl Aggregates {
         }
 
         let intervals = u32::try_from(1 + self.blocked.len() / RECHECKS_PER_INTERVAL).unwrap_or(u32::MAX);
-        let recheck = Until::Time(now.plus(RECHECK * intervals));
-        let mut admitted = Admitted::default();
+        let recheck = BlockedUntil::Time(now.plus(RECHECK * intervals));
+        let mut admitted = AdmittedRows::default();
         let mut in_page = HashMap::<OrderKey, usize>::with_capacity(rows.len());
         let mut replacing_dead_copy = HashSet::new();
         let mut newly_blocked = HashMap::new();
@@ -253,7 +253,7 @@ impl Aggregates {
                 admitted.rows.push(row);
             } else if joins_retry_table && held > 0 {
                 // If a held row failed, its copy would get a later place than this one.
-                newly_blocked.insert(aggregate, Until::Held(0));
+                newly_blocked.insert(aggregate, BlockedUntil::Held(0));
             } else if joins_retry_table {
                 admitted.enqueued.push(row);
             } else if let Some(name) =
@@ -262,7 +262,7 @@ impl Aggregates {
                 self.behind_copies.insert(name, Arc::clone(&aggregate));
                 newly_blocked.insert(aggregate, recheck);
             } else if held >= CHAIN_MAX {
-                newly_blocked.insert(aggregate, Until::Held(CHAIN_MAX / 2));
+                newly_blocked.insert(aggregate, BlockedUntil::Held(CHAIN_MAX / 2));
             } else {
                 *page_rows += 1;
                 admitted.rows.push(row);
@@ -279,9 +279,14 @@ impl Aggregates {
     }
 }
 
-fn is_ready(held: &HashMap<OrderKey, usize>, now: Monotonic, aggregate: &OrderKey, until: Until) -> bool {
+fn is_ready(
+    held: &HashMap<OrderKey, usize>,
+    now: Monotonic,
+    aggregate: &OrderKey,
+    until: BlockedUntil,
+) -> bool {
     match until {
-        Until::Time(time) => now >= time,
-        Until::Held(rows) => held.get(aggregate).is_none_or(|held| *held <= rows),
+        BlockedUntil::Time(time) => now >= time,
+        BlockedUntil::Held(rows) => held.get(aggregate).is_none_or(|held| *held <= rows),
     }
 }

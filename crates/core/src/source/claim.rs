@@ -18,9 +18,9 @@ use crate::time::Monotonic;
 
 use super::handover::{Handover, Progress};
 use super::page::CurrentPage;
-use super::scan::Scan;
+use super::scan::SourceScan;
 use super::step::{Answer, Step, StoredState};
-use super::term::Term;
+use super::term::LeaderTerm;
 use super::{SourceLeader, Table};
 
 /// The shortest interval between two searches for copies that an operator, a sweep or an earlier leader has changed.
@@ -90,7 +90,7 @@ impl SourceLeader {
                 if let Some(progress) = progress {
                     self.confirm_record(now, progress);
                 }
-                self.scan(now, request, Scan::continue_pass)
+                self.scan(now, request, SourceScan::continue_pass)
             }
             Answer::ReceiptsCleared { is_done } => {
                 self.scan(now, request, |scan| scan.on_receipts_cleared(is_done))
@@ -100,7 +100,7 @@ impl SourceLeader {
             Answer::Retries(retries) => self.scan(now, request, |scan| scan.on_retries(retries)),
             Answer::EarlierRows(rows) => self.scan(now, request, |scan| scan.on_earlier_rows(rows)),
             Answer::SkippedRows { remain } => self.scan(now, request, |scan| scan.on_cleanup(remain)),
-            Answer::Done => self.scan(now, request, Scan::write_or_finish),
+            Answer::Done => self.scan(now, request, SourceScan::write_or_finish),
         }
     }
 
@@ -124,7 +124,7 @@ impl SourceLeader {
     /// Continues the current term, or loads the state from which a new one begins.
     fn enter_term(&mut self, now: Monotonic, request: &ClaimRequest) -> Step {
         if self.term.is_some() {
-            self.scan(now, request, Scan::start)
+            self.scan(now, request, SourceScan::start)
         } else if now >= self.next_adoption_check {
             Step::LoadState
         } else {
@@ -137,7 +137,7 @@ impl SourceLeader {
         let Claiming { lease_token, new_term, .. } = self.claiming;
         if let Some(stored) = new_term {
             self.has_outlived_term = false;
-            self.term = Some(Term::new(now, lease_token, stored, self.table.sequence, self.held_max));
+            self.term = Some(LeaderTerm::new(now, lease_token, stored, self.table.sequence, self.held_max));
         } else if let Some(term) = &mut self.term {
             term.recorder.confirm(now, progress);
             if self.table.takes_receipts {
@@ -152,11 +152,11 @@ impl SourceLeader {
         &'a mut self,
         now: Monotonic,
         request: &'a ClaimRequest,
-        decide: impl FnOnce(Scan<'a>) -> Step,
+        decide: impl FnOnce(SourceScan<'a>) -> Step,
     ) -> Step {
         let is_ordered = self.is_ordered();
         let Some(term) = &mut self.term else { return Step::Finish(Claimed::default()) };
         let page = &mut self.claiming.page;
-        decide(Scan { now, request, table: self.table, is_ordered, term, page, turns: &mut self.turns })
+        decide(SourceScan { now, request, table: self.table, is_ordered, term, page, turns: &mut self.turns })
     }
 }

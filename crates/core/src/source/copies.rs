@@ -138,7 +138,7 @@ struct HeldCopy {
 /// What the leader remembers about claimed copies. The checksum of an edited row moves through these fields in their
 /// order: at the claim, when the settle begins, and when it ends.
 #[derive(Debug, Default)]
-pub(super) struct Copies {
+pub(super) struct ClaimedCopies {
     held: HashMap<EventId, HeldCopy>,
     /// The edits whose settle is in progress.
     settling: HashMap<EventId, SettledEdit>,
@@ -146,7 +146,7 @@ pub(super) struct Copies {
     confirmed_edits: HashMap<EventId, (i64, Monotonic)>,
 }
 
-impl Copies {
+impl ClaimedCopies {
     fn held_copy(&self, settlement: &Settlement) -> Option<&HeldCopy> {
         self.held.get(settlement.id()).filter(|held| held.token == settlement.token().bits())
     }
@@ -188,7 +188,7 @@ impl Copies {
     }
 }
 
-enum Verdict {
+enum CopyDecision {
     Publish,
     /// Publish the copy, now and at its retries, without looking at the row.
     Detach,
@@ -211,31 +211,33 @@ fn is_out_of_place(
 }
 
 /// Applies the table at the top of this file.
-fn judge(facts: &CopyFacts, is_out_of_place: bool) -> Verdict {
+fn judge(facts: &CopyFacts, is_out_of_place: bool) -> CopyDecision {
     if let (RowState::Due, CopyOrigin::Leader, Some((_, Err(reason)))) =
         (facts.row, facts.origin, &facts.edit)
     {
-        return Verdict::Postpone(
+        return CopyDecision::Postpone(
             RECHECK_DELAY,
             format!("its row in the source table cannot be read: {reason}"),
         );
     }
     match (facts.origin, facts.row) {
-        _ if SourceSafeguard::RowBeforeRetry.is_disabled_by_test() => Verdict::Publish,
-        (_, RowState::Gone) if SourceSafeguard::VanishedRow.is_disabled_by_test() => Verdict::Withdraw,
-        (CopyOrigin::Leader, RowState::Due | RowState::Scheduled(_)) if is_out_of_place => Verdict::Withdraw,
+        _ if SourceSafeguard::RowBeforeRetry.is_disabled_by_test() => CopyDecision::Publish,
+        (_, RowState::Gone) if SourceSafeguard::VanishedRow.is_disabled_by_test() => CopyDecision::Withdraw,
+        (CopyOrigin::Leader, RowState::Due | RowState::Scheduled(_)) if is_out_of_place => {
+            CopyDecision::Withdraw
+        }
         (CopyOrigin::Replay | CopyOrigin::InDoubt, _)
         | (CopyOrigin::Requeue, RowState::Due | RowState::Scheduled(_) | RowState::Failed)
-        | (CopyOrigin::Leader, RowState::Due) => Verdict::Publish,
-        (CopyOrigin::Requeue, RowState::NotPending | RowState::Gone) => Verdict::Detach,
+        | (CopyOrigin::Leader, RowState::Due) => CopyDecision::Publish,
+        (CopyOrigin::Requeue, RowState::NotPending | RowState::Gone) => CopyDecision::Detach,
         (CopyOrigin::Leader, RowState::Scheduled(wait)) => {
-            Verdict::Postpone(wait.min(RECHECK_DELAY), "its row in the source table is not due".into())
+            CopyDecision::Postpone(wait.min(RECHECK_DELAY), "its row in the source table is not due".into())
         }
         // A requeued copy has the origin `Leader` again after its first claim. If its row was edited, the requeue
         // could not make the row pending, so `Failed` does not mean that the retry is unwanted.
-        (CopyOrigin::Leader, RowState::Failed) if facts.edit.is_some() => Verdict::Publish,
-        (CopyOrigin::Leader, RowState::Failed | RowState::NotPending) => Verdict::Withdraw,
-        (CopyOrigin::Leader, RowState::Gone) => Verdict::DeadLetter,
+        (CopyOrigin::Leader, RowState::Failed) if facts.edit.is_some() => CopyDecision::Publish,
+        (CopyOrigin::Leader, RowState::Failed | RowState::NotPending) => CopyDecision::Withdraw,
+        (CopyOrigin::Leader, RowState::Gone) => CopyDecision::DeadLetter,
     }
 }
 
@@ -279,20 +281,20 @@ impl SourceLeader {
             let facts = found.remove(&id);
             let is_misplaced = |facts| is_out_of_place(facts, aggregate.as_ref(), &published);
             let is_out_of_place = self.is_ordered() && facts.as_ref().is_some_and(is_misplaced);
-            let verdict = facts.as_ref().map_or(Verdict::Publish, |facts| judge(facts, is_out_of_place));
+            let verdict = facts.as_ref().map_or(CopyDecision::Publish, |facts| judge(facts, is_out_of_place));
 
             match verdict {
-                Verdict::Publish | Verdict::Detach => {
+                CopyDecision::Publish | CopyDecision::Detach => {
                     published.extend(aggregate.is_some().then(|| id.clone()));
-                    review.detached.extend(matches!(verdict, Verdict::Detach).then_some(id));
+                    review.detached.extend(matches!(verdict, CopyDecision::Detach).then_some(id));
                     let claim = self.hold_copy(claim, aggregate, facts.and_then(|facts| facts.edit));
                     review.claimed.claims.push(claim);
                 }
-                Verdict::Postpone(delay, why) => {
+                CopyDecision::Postpone(delay, why) => {
                     review.claimed.malformed.push(claim.release(delay, why));
                     stopped_aggregates.extend(aggregate);
                 }
-                Verdict::Withdraw => {
+                CopyDecision::Withdraw => {
                     let why = "its row in the source table is not pending, or has to wait for an earlier row";
                     review.decided.push(claim.release(RECHECK_DELAY, why));
                     review.withdrawn.push(id);
@@ -306,7 +308,7 @@ impl SourceLeader {
                     // Run `follow.rs` now, which deletes the entry of a deleted copy, so that the row can be read.
                     self.next_follow = now;
                 }
-                Verdict::DeadLetter => {
+                CopyDecision::DeadLetter => {
                     review.decided.push(claim.dead(GONE));
                     review.detached.push(id);
                     let blocks = self.order == Order::PerAggregate { dead: DeadHead::Block };

@@ -19,7 +19,7 @@ enum FlagAll {
 
 /// An attempt to publish a row, which may have reached the broker.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Attempt {
+pub(super) struct PublishAttempt {
     /// The checksum of the content that was published.
     pub(super) checksum: i64,
     /// The label by which a broker can drop a repeat of that content.
@@ -31,7 +31,7 @@ pub(super) struct PossibleDuplicates {
     flag_all: FlagAll,
     /// The attempts that ended without a confirmation and left their row pending, by event id. Each is kept until
     /// its row is read again.
-    attempts: HashMap<Arc<str>, Attempt>,
+    attempts: HashMap<Arc<str>, PublishAttempt>,
 }
 
 impl PossibleDuplicates {
@@ -59,10 +59,10 @@ impl PossibleDuplicates {
     }
 
     pub(super) fn add_attempt(&mut self, row: &RowKey, publication: u128) {
-        self.attempts.insert(Arc::clone(&row.id), Attempt { checksum: row.checksum, publication });
+        self.attempts.insert(Arc::clone(&row.id), PublishAttempt { checksum: row.checksum, publication });
     }
 
-    pub(super) fn take_attempt(&mut self, id: &str) -> Option<Attempt> {
+    pub(super) fn take_attempt(&mut self, id: &str) -> Option<PublishAttempt> {
         // This runs for every row, and `remove` hashes the id even if the map is empty.
         if self.attempts.is_empty() { None } else { self.attempts.remove(id) }
     }

@@ -27,14 +27,14 @@ use crate::lease::Claim;
 use crate::ports::Claimed;
 
 use super::Sequence;
-use super::blocked::{Admitted, Blockers, RowSearch, UnfinishedRetries};
-use super::pass::{Phase, Read};
+use super::blocked::{AdmittedRows, Blockers, RowSearch, UnfinishedRetries};
+use super::pass::{PassPhase, Read};
 use super::row::{Cursor, OrderKey, Page, Row};
 use super::safeguard::SourceSafeguard;
-use super::scan::Scan;
+use super::scan::SourceScan;
 use super::settle::Transfer;
 use super::step::Step;
-use super::term::Held;
+use super::term::HeldSourceRow;
 
 /// The page of the claim in progress.
 #[derive(Debug, Default)]
@@ -58,7 +58,7 @@ pub(super) struct CurrentPage {
     rows_enqueued: usize,
 }
 
-impl Scan<'_> {
+impl SourceScan<'_> {
     /// Takes the result of a read. In ordered mode, next asks the retry table for earlier events of its aggregates.
     pub(super) fn on_page(self, page: Page) -> Step {
         let read = &self.page.read;
@@ -79,7 +79,7 @@ impl Scan<'_> {
             self.page.rows = rows;
             return Step::FindRetries(ids);
         }
-        self.plan_writes(Admitted { rows, enqueued: Vec::new() })
+        self.plan_writes(AdmittedRows { rows, enqueued: Vec::new() })
     }
 
     /// Takes the result of [`Step::ForgetSkippedRows`].
@@ -125,7 +125,7 @@ impl Scan<'_> {
     }
 
     /// Plans the writes for the rows that the engine does not get.
-    fn plan_writes(mut self, Admitted { mut rows, enqueued }: Admitted) -> Step {
+    fn plan_writes(mut self, AdmittedRows { mut rows, enqueued }: AdmittedRows) -> Step {
         let unreadable = rows.extract_if(.., |row| row.event.is_err());
         let unreadable: Vec<_> = unreadable.filter_map(|row| Some((row.key, row.event.err()?))).collect();
         if !unreadable.is_empty() {
@@ -165,7 +165,7 @@ impl Scan<'_> {
         let claims: Vec<Claim> = rows.into_iter().filter_map(|row| self.hold(row)).collect();
 
         let pass = &self.term.pass;
-        let may_have_rows_beyond_horizon = pass.horizon.is_some() && pass.phase != Phase::InBacklog;
+        let may_have_rows_beyond_horizon = pass.horizon.is_some() && pass.phase != PassPhase::InBacklog;
         let has_more_work = is_next_pass_waiting || rows_suspected > 0 || may_have_rows_beyond_horizon;
         let deferred = rows_read - claims.len();
         let mut claimed = Claimed { more: is_full || has_more_work, deferred, claims, malformed: Vec::new() };
@@ -214,7 +214,7 @@ impl Scan<'_> {
             event.set_publication(format!("{publication:032x}"));
         }
 
-        term.hold(Held {
+        term.hold(HeldSourceRow {
             key,
             claim_token,
             until: self.now.plus(self.request.length),

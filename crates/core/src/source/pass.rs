@@ -67,7 +67,7 @@ impl Read {
 
 /// A pass moves from `Beginning`, through `InBacklog` while its reads are full, to `Interrupted` or `Complete`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Phase {
+pub(crate) enum PassPhase {
     /// No read has succeeded yet.
     #[default]
     Beginning,
@@ -83,7 +83,7 @@ pub(crate) enum Phase {
 #[derive(Debug, Default)]
 pub(crate) struct Pass<C = Cursor, H = String> {
     pub(crate) number: u64,
-    pub(crate) phase: Phase,
+    pub(crate) phase: PassPhase,
     began: Monotonic,
     /// The last row that was read.
     pub(crate) cursor: Option<C>,
@@ -97,7 +97,7 @@ pub(crate) struct Pass<C = Cursor, H = String> {
 impl<C: Default, H: Default> Pass<C, H> {
     /// Returns a pass that is already over, so that the leader begins a new one.
     pub(crate) fn before_the_first() -> Self {
-        Self { phase: Phase::Interrupted, ..Self::default() }
+        Self { phase: PassPhase::Interrupted, ..Self::default() }
     }
 
     pub(crate) fn next(&self, now: Monotonic) -> Self {
@@ -105,12 +105,12 @@ impl<C: Default, H: Default> Pass<C, H> {
     }
 
     pub(crate) const fn is_over(&self) -> bool {
-        matches!(self.phase, Phase::Interrupted | Phase::Complete)
+        matches!(self.phase, PassPhase::Interrupted | PassPhase::Complete)
     }
 
     /// Ends the pass, so that nothing more is read before the rows behind its cursor.
     pub(crate) fn rewind(&mut self) {
-        self.phase = Phase::Interrupted;
+        self.phase = PassPhase::Interrupted;
         self.cursor = None;
     }
 
@@ -134,19 +134,20 @@ impl<C: Default, H: Default> Pass<C, H> {
         self.cursor = last.or(self.cursor.take()).filter(|_| may_use_cursor);
         self.has_seen_backlog |= is_full;
         self.phase = match self.phase {
-            _ if !is_full => Phase::Complete,
-            Phase::Beginning | Phase::InBacklog if self.cursor.is_some() => Phase::InBacklog,
-            Phase::Beginning | Phase::InBacklog | Phase::Interrupted => Phase::Interrupted,
-            Phase::Complete => Phase::Complete,
+            _ if !is_full => PassPhase::Complete,
+            PassPhase::Beginning | PassPhase::InBacklog if self.cursor.is_some() => PassPhase::InBacklog,
+            PassPhase::Beginning | PassPhase::InBacklog | PassPhase::Interrupted => PassPhase::Interrupted,
+            PassPhase::Complete => PassPhase::Complete,
         };
     }
 
     /// Ends a pass that has reached its limit of time or rows.
     pub(crate) fn end_if_long(&mut self, now: Monotonic, has_receipts: bool) {
         let rows_max = if has_receipts { RECEIPT_ROWS_MAX } else { ROWS_MAX };
-        if self.phase == Phase::InBacklog && (self.rows >= rows_max || now.since(self.began) >= DURATION_MAX)
+        if self.phase == PassPhase::InBacklog
+            && (self.rows >= rows_max || now.since(self.began) >= DURATION_MAX)
         {
-            self.phase = Phase::Interrupted;
+            self.phase = PassPhase::Interrupted;
         }
     }
 }

@@ -23,7 +23,7 @@ const SUSPECTS_MAX: usize = 64;
 
 /// The state of the search. [`Self::after`] sets it when a term begins, and it only moves towards `Done`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Recovery {
+pub(super) enum CrashSearch {
     /// No row is suspected.
     Done,
     /// In a table without an order: the next rows go to the retry table.
@@ -35,7 +35,7 @@ pub(super) enum Recovery {
     Probation { hold_max: usize, rows_left: usize },
 }
 
-impl Recovery {
+impl CrashSearch {
     const ONE_ROW_AT_A_TIME: Self = Self::Probation { hold_max: 1, rows_left: SUSPECTS_MAX };
 
     /// `held_max` is the most rows that a crashed leader can have held.

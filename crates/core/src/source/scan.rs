@@ -24,7 +24,7 @@ use super::page::CurrentPage;
 use super::pass::Read;
 use super::safeguard::SourceSafeguard;
 use super::step::Step;
-use super::term::Term;
+use super::term::LeaderTerm;
 use super::turns::{Turns, await_settles, claim_again};
 use super::{LISTED_MAX, Sequence, Table};
 
@@ -33,18 +33,18 @@ use super::{LISTED_MAX, Sequence, Table};
 const ROWS_BEFORE_UNBLOCKING: usize = 2000;
 
 /// The parts of a leader that choose one step of a claim. A method `on_…` takes the answer to the previous step.
-pub(super) struct Scan<'a> {
+pub(super) struct SourceScan<'a> {
     pub(super) now: Monotonic,
     pub(super) request: &'a ClaimRequest,
     pub(super) table: Table,
     /// Whether the relay runs in ordered mode.
     pub(super) is_ordered: bool,
-    pub(super) term: &'a mut Term,
+    pub(super) term: &'a mut LeaderTerm,
     pub(super) page: &'a mut CurrentPage,
     pub(super) turns: &'a mut Turns,
 }
 
-impl Scan<'_> {
+impl SourceScan<'_> {
     /// Catches up with what has happened since the last claim.
     pub(super) fn start(self) -> Step {
         let now = self.now;

@@ -19,7 +19,7 @@ use crate::time::Monotonic;
 
 use super::SourceLeader;
 use super::leftovers::Receipts;
-use super::pass::Phase;
+use super::pass::PassPhase;
 use super::row::RowKey;
 
 /// The state in which rows arrive in the retry table.
@@ -137,7 +137,7 @@ impl SourceLeader {
         // A row in a receipt still looks pending, so it must lie behind the cursor of the current scan (`pass.rs`). A
         // row of an earlier pass may lie ahead of the cursor, where it would be read again.
         let mut may_write_receipt =
-            self.table.takes_receipts && !is_ordered && term.pass.phase == Phase::InBacklog;
+            self.table.takes_receipts && !is_ordered && term.pass.phase == PassPhase::InBacklog;
         for (index, one) in batch.settlements.iter().enumerate().filter(|(_, one)| !one.is_returned) {
             let held =
                 term.held.get_mut(one.id().as_str()).filter(|held| held.claim_token == one.token().bits());

@@ -1,7 +1,7 @@
 //! What the leader of a source table keeps in memory during its *term*, the time for which it holds one leader lease.
 //!
 //! The leader scans the table's pending rows again and again. One scan is a *pass*. Reading a row does not change it
-//! in the database, so only the [`Term`] knows which rows the relay engine *holds*, that is, is publishing:
+//! in the database, so only the [`LeaderTerm`] knows which rows the relay engine *holds*, that is, is publishing:
 //!
 //! ```text
 //! pending ──► held ─┬─► finished: sent, skipped, or passed to the retry table
@@ -23,14 +23,14 @@ use super::duplicates::PossibleDuplicates;
 use super::handover::{Handover, Recorder};
 use super::leftovers::{Receipts, SkippedRows};
 use super::pacing::Pacing;
-use super::pass::{Pass, Phase};
-use super::recovery::Recovery;
+use super::pass::{Pass, PassPhase};
+use super::recovery::CrashSearch;
 use super::returned::ReturnedRows;
 use super::row::RowKey;
 use super::step::StoredState;
 
 #[derive(Debug)]
-pub(super) struct Term {
+pub(super) struct LeaderTerm {
     /// Identifies the leader lease.
     pub(super) lease_token: u128,
     /// The kind of column that orders the table, if any.
@@ -42,7 +42,7 @@ pub(super) struct Term {
     pub(super) pacing: Pacing,
 
     /// The rows that the engine is publishing, by event id.
-    pub(super) held: HashMap<Arc<str>, Held>,
+    pub(super) held: HashMap<Arc<str>, HeldSourceRow>,
     /// The rows that the engine has returned, and does not want again yet.
     pub(super) returned: ReturnedRows,
     /// In ordered mode: how many rows of each aggregate are held, and which aggregates wait for an earlier event.
@@ -55,14 +55,14 @@ pub(super) struct Term {
     /// The pending rows that may already have reached the broker.
     pub(super) duplicates: PossibleDuplicates,
     /// The search for a poison row, after earlier leaders have crashed.
-    pub(super) recovery: Recovery,
+    pub(super) recovery: CrashSearch,
     /// What this leader has stored for the next one.
     pub(super) recorder: Recorder,
 }
 
 /// A row that the relay engine is publishing.
 #[derive(Debug)]
-pub(super) struct Held {
+pub(super) struct HeldSourceRow {
     pub(super) key: RowKey,
     /// Identifies the engine's request for rows, the *claim*, that read this row.
     pub(super) claim_token: u128,
@@ -78,7 +78,7 @@ pub(super) struct Held {
     pub(super) publication: u128,
 }
 
-impl Term {
+impl LeaderTerm {
     /// Begins a term from the state that the previous leader left. No leader holds more than `held_max` rows.
     pub(super) fn new(
         now: Monotonic,
@@ -98,13 +98,13 @@ impl Term {
             receipts: if stored.has_receipts { Receipts::Written } else { Receipts::Cleared },
             skipped: SkippedRows::new(now, stored.has_skipped_rows),
             duplicates: PossibleDuplicates::after(stored.handover),
-            recovery: Recovery::after(stored.handover, sequence, held_max),
+            recovery: CrashSearch::after(stored.handover, sequence, held_max),
             recorder: Recorder::new(now, stored.handover),
         }
     }
 
     /// Records that the engine gets a row.
-    pub(super) fn hold(&mut self, held: Held) {
+    pub(super) fn hold(&mut self, held: HeldSourceRow) {
         self.aggregates.hold(&held.key);
         if let Some(replaced) = self.held.insert(Arc::clone(&held.key.id), held) {
             self.aggregates.release(&replaced.key);
@@ -128,7 +128,7 @@ impl Term {
     }
 
     /// Stops holding the row of a result. Returns `None` if the result's claim does not hold that row.
-    fn release(&mut self, settlement: &Settlement) -> Option<Held> {
+    fn release(&mut self, settlement: &Settlement) -> Option<HeldSourceRow> {
         let (id, held) = self.held.remove_entry(settlement.id().as_str())?;
         if held.claim_token != settlement.token().bits() {
             // The result's claim has expired, and a later claim has read the row again.
@@ -150,7 +150,7 @@ impl Term {
     /// Begins the next pass. Reads leave out the event types in `stalled_types`, whose destination is unavailable.
     pub(super) fn begin_pass(&mut self, now: Monotonic, stalled_types: &[String]) {
         let has_left_rows_out = !self.returned.ids.is_empty() || !stalled_types.is_empty();
-        if self.pass.phase == Phase::Complete && !has_left_rows_out {
+        if self.pass.phase == PassPhase::Complete && !has_left_rows_out {
             self.complete_pass();
         }
         self.pass = self.pass.next(now);
@@ -163,7 +163,7 @@ impl Term {
         self.aggregates.complete_pass(self.duplicates.includes_all_rows());
         self.duplicates.complete_pass();
         if self.held.is_empty() {
-            self.recovery = Recovery::Done;
+            self.recovery = CrashSearch::Done;
             self.returned.waiting = None;
         } else {
             // A held row may still be the poison row, but no unread one can be.
@@ -190,7 +190,7 @@ impl Term {
     fn may_have_poison_row(&self) -> bool {
         match self.sequence {
             // A crashed leader held the first pending rows, which the recovery works through.
-            Sequence::Serial | Sequence::PerAggregate => self.recovery != Recovery::Done,
+            Sequence::Serial | Sequence::PerAggregate => self.recovery != CrashSearch::Done,
             // Without an order, a crashed leader may have held any row.
             Sequence::Absent => self.has_possible_duplicates(),
         }

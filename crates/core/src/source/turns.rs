@@ -38,7 +38,7 @@ pub(super) fn await_settles() -> Claimed {
 
 /// The table with which the next claim begins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Turn {
+enum TableTurn {
     #[default]
     SourceTable,
     /// Set if the retry table was due, but the source table had events.
@@ -47,7 +47,7 @@ enum Turn {
 
 #[derive(Debug, Default)]
 pub(super) struct Turns {
-    next: Turn,
+    next: TableTurn,
     next_retry_poll: Monotonic,
     retry_poll_interval: Duration,
     /// The source table's result, without events, in the claim that went on to the retry table.
@@ -57,9 +57,9 @@ pub(super) struct Turns {
 impl Turns {
     /// Returns true, once, if the claim that begins goes to the retry table without reading the source table.
     pub(super) fn take_retry_turn(&mut self) -> bool {
-        let is_retry_turn = self.next == Turn::RetryTable;
+        let is_retry_turn = self.next == TableTurn::RetryTable;
         if is_retry_turn {
-            self.next = Turn::SourceTable;
+            self.next = TableTurn::SourceTable;
             // The source table had events last time, so the engine must not pause if the retry table has none.
             self.source_result = claim_again();
         }
@@ -73,7 +73,7 @@ impl Turns {
             self.source_result = claimed;
             return Step::ClaimRetries;
         }
-        self.next = if is_due { Turn::RetryTable } else { Turn::SourceTable };
+        self.next = if is_due { TableTurn::RetryTable } else { TableTurn::SourceTable };
         Step::Finish(claimed)
     }
 

@@ -10,7 +10,7 @@ use super::{InvalidStatement, Syntax};
 
 /// A token. The tokens of a statement cover its whole text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Piece<'a> {
+pub(super) enum SqlPiece<'a> {
     /// White space or a comment.
     Space(&'a str),
     /// A keyword, a name or a number. PostgreSQL's names may have double quotes.
@@ -24,7 +24,7 @@ pub(super) enum Piece<'a> {
     Other(&'a str),
 }
 
-impl Piece<'_> {
+impl SqlPiece<'_> {
     /// Returns the token's length in the statement, in bytes.
     const fn length(self) -> usize {
         match self {
@@ -35,7 +35,7 @@ impl Piece<'_> {
     }
 }
 
-pub(super) fn pieces(sql: &str, syntax: Syntax) -> Result<Vec<Piece<'_>>, InvalidStatement> {
+pub(super) fn pieces(sql: &str, syntax: Syntax) -> Result<Vec<SqlPiece<'_>>, InvalidStatement> {
     let mut pieces = Vec::new();
     let mut rest = sql;
     while let Some(first) = rest.chars().next() {
@@ -58,11 +58,11 @@ pub fn sql_tokens(sql: &str, syntax: Syntax) -> Vec<&str> {
     while let Some(first) = sql[end..].chars().next() {
         let rest = &sql[end..];
         let piece =
-            next_piece(syntax, rest, first).unwrap_or_else(|_| Piece::Other(&rest[..first.len_utf8()]));
+            next_piece(syntax, rest, first).unwrap_or_else(|_| SqlPiece::Other(&rest[..first.len_utf8()]));
         let start = end;
         end += piece.length();
-        let is_name = matches!(piece, Piece::Word(_) | Piece::Quoted(_) | Piece::Other("."));
-        if !matches!(piece, Piece::Space(_)) {
+        let is_name = matches!(piece, SqlPiece::Word(_) | SqlPiece::Quoted(_) | SqlPiece::Other("."));
+        if !matches!(piece, SqlPiece::Space(_)) {
             // Extend the previous token if a dot joins the two, with no space between them.
             let qualifier =
                 tokens.pop_if(|last| follows_name && is_name && (first == '.' || last.ends_with('.')));
@@ -73,60 +73,60 @@ pub fn sql_tokens(sql: &str, syntax: Syntax) -> Vec<&str> {
     tokens
 }
 
-fn next_piece(syntax: Syntax, rest: &str, first: char) -> Result<Piece<'_>, InvalidStatement> {
+fn next_piece(syntax: Syntax, rest: &str, first: char) -> Result<SqlPiece<'_>, InvalidStatement> {
     match syntax {
         Syntax::Common => next_in_common(rest, first),
         Syntax::Postgres => next_in_postgres(rest, first),
     }
 }
 
-fn next_in_common(rest: &str, first: char) -> Result<Piece<'_>, InvalidStatement> {
+fn next_in_common(rest: &str, first: char) -> Result<SqlPiece<'_>, InvalidStatement> {
     match first {
-        ';' => Ok(Piece::Semicolon),
-        '\'' | '"' | '`' => quoted(rest, first).map(Piece::Quoted),
+        ';' => Ok(SqlPiece::Semicolon),
+        '\'' | '"' | '`' => quoted(rest, first).map(SqlPiece::Quoted),
         ':' => colon(rest),
-        '-' if rest.starts_with("--") => line_comment(rest).map(Piece::Space),
-        '/' if rest.starts_with("/*") => block_comment(rest).map(Piece::Space),
+        '-' if rest.starts_with("--") => line_comment(rest).map(SqlPiece::Space),
+        '/' if rest.starts_with("/*") => block_comment(rest).map(SqlPiece::Space),
         '#' => ambiguous("# is a comment in MySQL and an error elsewhere: write comments as -- text"),
         '?' => ambiguous("? is an unnamed parameter: write :name"),
         '$' | '@' => ambiguous(
             "$ and @ begin session variables or parameters: use :name, and bind what the statement needs",
         ),
-        space if space.is_whitespace() => Ok(Piece::Space(leading(rest, char::is_whitespace))),
+        space if space.is_whitespace() => Ok(SqlPiece::Space(leading(rest, char::is_whitespace))),
         word if is_word(word) => {
-            Ok(Piece::Word(leading(rest, |character| is_word(character) || character == '$')))
+            Ok(SqlPiece::Word(leading(rest, |character| is_word(character) || character == '$')))
         }
-        other => Ok(Piece::Other(&rest[..other.len_utf8()])),
+        other => Ok(SqlPiece::Other(&rest[..other.len_utf8()])),
     }
 }
 
 /// Follows section 4.1 of the PostgreSQL manual.
-fn next_in_postgres(rest: &str, first: char) -> Result<Piece<'_>, InvalidStatement> {
+fn next_in_postgres(rest: &str, first: char) -> Result<SqlPiece<'_>, InvalidStatement> {
     let up_to =
         |end: Option<usize>, what| end.map(|end| &rest[..end]).ok_or(InvalidStatement::Unclosed { what });
     let following = &rest[first.len_utf8()..];
     let tag = leading(following, is_word);
 
     match first {
-        '\'' => up_to(quoted_length(rest, first, Backslash::Literal), "single quote").map(Piece::Quoted),
-        '"' => up_to(quoted_length(rest, first, Backslash::Literal), "double quote").map(Piece::Word),
+        '\'' => up_to(quoted_length(rest, first, Backslash::Literal), "single quote").map(SqlPiece::Quoted),
+        '"' => up_to(quoted_length(rest, first, Backslash::Literal), "double quote").map(SqlPiece::Word),
         'e' | 'E' if following.starts_with('\'') => {
             up_to(quoted_length(following, '\'', Backslash::Escapes).map(|end| end + 1), "single quote")
-                .map(Piece::Quoted)
+                .map(SqlPiece::Quoted)
         }
         // A dollar-quoted string: `$tag$…$tag$`. The tag may be empty.
         '$' if following[tag.len()..].starts_with('$') && !tag.starts_with(char::is_numeric) => {
             let (quote, body) = rest.split_at(tag.len() + 2);
-            up_to(body.find(quote).map(|at| at + 2 * quote.len()), "dollar quote").map(Piece::Quoted)
+            up_to(body.find(quote).map(|at| at + 2 * quote.len()), "dollar quote").map(SqlPiece::Quoted)
         }
         '-' if following.starts_with('-') => {
-            Ok(Piece::Space(leading(rest, |character| !"\r\n".contains(character))))
+            Ok(SqlPiece::Space(leading(rest, |character| !"\r\n".contains(character))))
         }
         // A colon before a number belongs to an array slice.
         ':' if following.starts_with(|next: char| next.is_ascii_digit() || next == ']') => {
-            Ok(Piece::Other(":"))
+            Ok(SqlPiece::Other(":"))
         }
-        '#' | '@' => Ok(Piece::Other(&rest[..1])),
+        '#' | '@' => Ok(SqlPiece::Other(&rest[..1])),
         '?' => ambiguous("? is an unnamed parameter: write :name, or jsonb_exists() for the JSON operator"),
         _ => next_in_common(rest, first),
     }
@@ -144,15 +144,15 @@ fn ambiguous<T>(what: &'static str) -> Result<T, InvalidStatement> {
     Err(InvalidStatement::Ambiguous { what })
 }
 
-fn colon(rest: &str) -> Result<Piece<'_>, InvalidStatement> {
+fn colon(rest: &str) -> Result<SqlPiece<'_>, InvalidStatement> {
     if rest.starts_with("::") || rest.starts_with(":=") {
-        return Ok(Piece::Other(&rest[..2]));
+        return Ok(SqlPiece::Other(&rest[..2]));
     }
     let name = leading(&rest[1..], is_word);
     if name.is_empty() || name.starts_with(|first: char| first.is_numeric()) {
         return ambiguous("a colon begins a parameter: write :name, with a name that starts with a letter");
     }
-    Ok(Piece::Parameter(name))
+    Ok(SqlPiece::Parameter(name))
 }
 
 /// Returns the quoted text, including its quotes. A doubled quote is an escaped quote.

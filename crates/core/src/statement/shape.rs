@@ -10,7 +10,7 @@
 //! The parser is deliberately strict. Every function that returns an `Option` returns `None` if the statement
 //! does not qualify, so `check.then_some(())?` means "give up unless `check` holds".
 
-use super::scan::Piece;
+use super::scan::SqlPiece;
 
 /// The form of a statement whose executions can be merged into one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -163,7 +163,7 @@ const INELIGIBLE_KEYWORDS: [&str; 49] = [
 /// Prefix of the names that drivers generate. A statement that uses it is ineligible, to avoid collisions.
 const RESERVED_PREFIX: &str = "consign_";
 
-pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<SetShape> {
+pub(super) fn recognize(pieces: &[SqlPiece<'_>]) -> Option<SetShape> {
     let mut tokens = Tokens::new(pieces)?;
     match tokens.word()?.to_ascii_uppercase().as_str() {
         "INSERT" => insert(tokens).map(SetShape::Insert),
@@ -175,7 +175,7 @@ pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<SetShape> {
 /// A cursor over a range of pieces that skips white space and comments.
 #[derive(Clone, Copy)]
 struct Tokens<'p, 'a> {
-    pieces: &'p [Piece<'a>],
+    pieces: &'p [SqlPiece<'a>],
     /// The index of the next piece.
     at: usize,
     end: usize,
@@ -183,46 +183,46 @@ struct Tokens<'p, 'a> {
 
 impl<'p, 'a> Tokens<'p, 'a> {
     /// Drops trailing semicolons. Returns `None` for a block comment, which may be an optimizer hint.
-    fn new(pieces: &'p [Piece<'a>]) -> Option<Self> {
-        if pieces.iter().any(|piece| matches!(piece, Piece::Space(text) if text.starts_with("/*"))) {
+    fn new(pieces: &'p [SqlPiece<'a>]) -> Option<Self> {
+        if pieces.iter().any(|piece| matches!(piece, SqlPiece::Space(text) if text.starts_with("/*"))) {
             return None;
         }
-        let is_trailing = |piece: &&Piece<'_>| matches!(piece, Piece::Space(_) | Piece::Semicolon);
+        let is_trailing = |piece: &&SqlPiece<'_>| matches!(piece, SqlPiece::Space(_) | SqlPiece::Semicolon);
         let end = pieces.len() - pieces.iter().rev().take_while(is_trailing).count();
         Some(Self { pieces, at: 0, end })
     }
 
-    fn remaining_pieces(&self) -> &'p [Piece<'a>] {
+    fn remaining_pieces(&self) -> &'p [SqlPiece<'a>] {
         &self.pieces[self.at..self.end]
     }
 
     /// Returns the pieces without white space and comments.
-    fn significant_pieces(&self) -> Vec<Piece<'a>> {
-        self.remaining_pieces().iter().copied().filter(|piece| !matches!(piece, Piece::Space(_))).collect()
+    fn significant_pieces(&self) -> Vec<SqlPiece<'a>> {
+        self.remaining_pieces().iter().copied().filter(|piece| !matches!(piece, SqlPiece::Space(_))).collect()
     }
 
-    fn single_piece(&self) -> Option<Piece<'a>> {
+    fn single_piece(&self) -> Option<SqlPiece<'a>> {
         match self.significant_pieces()[..] {
             [only] => Some(only),
             _ => None,
         }
     }
 
-    fn peek(&self) -> Option<Piece<'a>> {
-        self.remaining_pieces().iter().copied().find(|piece| !matches!(piece, Piece::Space(_)))
+    fn peek(&self) -> Option<SqlPiece<'a>> {
+        self.remaining_pieces().iter().copied().find(|piece| !matches!(piece, SqlPiece::Space(_)))
     }
 
-    fn next(&mut self) -> Option<Piece<'a>> {
+    fn next(&mut self) -> Option<SqlPiece<'a>> {
         let next = self.peek()?;
         let skipped =
-            self.remaining_pieces().iter().take_while(|piece| matches!(piece, Piece::Space(_))).count();
+            self.remaining_pieces().iter().take_while(|piece| matches!(piece, SqlPiece::Space(_))).count();
         self.at += skipped + 1;
         Some(next)
     }
 
     fn word(&mut self) -> Option<&'a str> {
         match self.next()? {
-            Piece::Word(word) => Some(word),
+            SqlPiece::Word(word) => Some(word),
             _ => None,
         }
     }
@@ -232,20 +232,20 @@ impl<'p, 'a> Tokens<'p, 'a> {
     }
 
     fn expect(&mut self, symbol: &str) -> Option<()> {
-        (self.next()? == Piece::Other(symbol)).then_some(())
+        (self.next()? == SqlPiece::Other(symbol)).then_some(())
     }
 
     /// Reads a name, and returns it both unquoted and as written.
     fn name(&mut self) -> Option<(&'a str, &'a str)> {
         let piece = self.next()?;
-        let (Piece::Word(text) | Piece::Quoted(text)) = piece else { return None };
+        let (SqlPiece::Word(text) | SqlPiece::Quoted(text)) = piece else { return None };
         Some((plain_name(piece)?, text))
     }
 
     /// Reads a table name with an optional schema, and returns it both unquoted and as written.
     fn table(&mut self) -> Option<(String, String)> {
         let (name, written) = self.name()?;
-        if self.peek() != Some(Piece::Other(".")) {
+        if self.peek() != Some(SqlPiece::Other(".")) {
             return Some((name.to_owned(), written.to_owned()));
         }
         self.expect(".")?;
@@ -256,7 +256,7 @@ impl<'p, 'a> Tokens<'p, 'a> {
     /// Reads a column name, optionally qualified by `table`.
     fn column(&mut self, table: &str) -> Option<&'a str> {
         let (name, _) = self.name()?;
-        if self.peek() != Some(Piece::Other(".")) {
+        if self.peek() != Some(SqlPiece::Other(".")) {
             return Some(name);
         }
         self.expect(".")?;
@@ -266,12 +266,12 @@ impl<'p, 'a> Tokens<'p, 'a> {
 
     /// Splits off the tokens before the first top-level piece that matches `ends`, and consumes that piece.
     /// The flag is true if one was found. Returns `None` for unbalanced parentheses.
-    fn take_until(&mut self, ends: impl Fn(Piece<'_>) -> bool) -> Option<(Self, bool)> {
+    fn take_until(&mut self, ends: impl Fn(SqlPiece<'_>) -> bool) -> Option<(Self, bool)> {
         let mut depth = 0_u32;
         for at in self.at..self.end {
             match self.pieces[at] {
-                Piece::Other("(") => depth += 1,
-                Piece::Other(")") => depth = depth.checked_sub(1)?,
+                SqlPiece::Other("(") => depth += 1,
+                SqlPiece::Other(")") => depth = depth.checked_sub(1)?,
                 piece if depth == 0 && ends(piece) => {
                     let inside = Self { end: at, ..*self };
                     self.at = at + 1;
@@ -291,10 +291,10 @@ impl<'p, 'a> Tokens<'p, 'a> {
         let mut part = String::new();
         for piece in self.remaining_pieces() {
             match piece {
-                Piece::Parameter(_) => parts.push(std::mem::take(&mut part)),
-                Piece::Space(_) => part.push(' '),
-                Piece::Word(text) | Piece::Quoted(text) | Piece::Other(text) => part.push_str(text),
-                Piece::Semicolon => {}
+                SqlPiece::Parameter(_) => parts.push(std::mem::take(&mut part)),
+                SqlPiece::Space(_) => part.push(' '),
+                SqlPiece::Word(text) | SqlPiece::Quoted(text) | SqlPiece::Other(text) => part.push_str(text),
+                SqlPiece::Semicolon => {}
             }
         }
         parts.push(part);
@@ -307,16 +307,18 @@ impl<'p, 'a> Tokens<'p, 'a> {
     }
 }
 
-fn parameters(pieces: &[Piece<'_>]) -> usize {
-    pieces.iter().filter(|piece| matches!(piece, Piece::Parameter(_))).count()
+fn parameters(pieces: &[SqlPiece<'_>]) -> usize {
+    pieces.iter().filter(|piece| matches!(piece, SqlPiece::Parameter(_))).count()
 }
 
 /// Returns the piece's text if it is a simple identifier, and neither a keyword nor reserved for drivers.
-fn plain_name(piece: Piece<'_>) -> Option<&str> {
+fn plain_name(piece: SqlPiece<'_>) -> Option<&str> {
     let (name, quoted) = match piece {
-        Piece::Word(word) => (word.trim_matches('"'), word.starts_with('"')),
-        Piece::Quoted(text) => (text.strip_prefix('`')?.strip_suffix('`')?, true),
-        Piece::Space(_) | Piece::Parameter(_) | Piece::Semicolon | Piece::Other(_) => return None,
+        SqlPiece::Word(word) => (word.trim_matches('"'), word.starts_with('"')),
+        SqlPiece::Quoted(text) => (text.strip_prefix('`')?.strip_suffix('`')?, true),
+        SqlPiece::Space(_) | SqlPiece::Parameter(_) | SqlPiece::Semicolon | SqlPiece::Other(_) => {
+            return None;
+        }
     };
     let mut characters = name.chars();
     let first = characters.next()?;
@@ -339,8 +341,8 @@ fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
     loop {
         columns.push(tokens.name()?.1);
         match tokens.next()? {
-            Piece::Other(",") => {}
-            Piece::Other(")") => break,
+            SqlPiece::Other(",") => {}
+            SqlPiece::Other(")") => break,
             _ => return None,
         }
     }
@@ -348,7 +350,7 @@ fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
     tokens.expect_word("VALUES")?;
     tokens.expect("(")?;
     // Nothing may follow the row: the parenthesis that closes it is the last piece.
-    if tokens.remaining_pieces().last() != Some(&Piece::Other(")")) {
+    if tokens.remaining_pieces().last() != Some(&SqlPiece::Other(")")) {
         return None;
     }
     let mut inside_row = Tokens { end: tokens.end - 1, ..tokens };
@@ -364,19 +366,19 @@ fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
 }
 
 /// Checks that a row has only names, literals, operators and allowed functions, so that rows are independent.
-fn check_row(significant: &[Piece<'_>]) -> Option<()> {
+fn check_row(significant: &[SqlPiece<'_>]) -> Option<()> {
     for (at, piece) in significant.iter().enumerate() {
         match piece {
-            Piece::Word(word) if significant.get(at + 1) == Some(&Piece::Other("(")) => {
+            SqlPiece::Word(word) if significant.get(at + 1) == Some(&SqlPiece::Other("(")) => {
                 INSERT_FUNCTIONS.iter().any(|known| word.eq_ignore_ascii_case(known)).then_some(())?;
             }
-            Piece::Word(word) => {
+            SqlPiece::Word(word) => {
                 let number = word.starts_with(|first: char| first.is_ascii_digit());
                 (number || is_allowed_keyword(word) || plain_name(*piece).is_some()).then_some(())?;
             }
-            Piece::Quoted(_) | Piece::Parameter(_) => {}
-            Piece::Other(symbol) if symbol.len() == 1 => {}
-            Piece::Space(_) | Piece::Semicolon | Piece::Other(_) => return None,
+            SqlPiece::Quoted(_) | SqlPiece::Parameter(_) => {}
+            SqlPiece::Other(symbol) if symbol.len() == 1 => {}
+            SqlPiece::Space(_) | SqlPiece::Semicolon | SqlPiece::Other(_) => return None,
         }
     }
     Some(())
@@ -401,7 +403,7 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
         assigned: Vec::new(),
         roles: vec![Role::Operand; parameters(body.remaining_pieces())],
         operands: Vec::new(),
-        multiplies: body.remaining_pieces().contains(&Piece::Other("*")),
+        multiplies: body.remaining_pieces().contains(&SqlPiece::Other("*")),
         parts: body.text(),
     };
     shape.parts.first_mut()?.insert_str(0, "SET");
@@ -429,13 +431,13 @@ fn read_assignments<'p, 'a>(
 ) -> Option<Vec<Tokens<'p, 'a>>> {
     let mut values = Vec::new();
     loop {
-        let (mut value, more) = tokens.take_until(|piece| piece == Piece::Other(","))?;
+        let (mut value, more) = tokens.take_until(|piece| piece == SqlPiece::Other(","))?;
         let column = value.column(&shape.table)?.to_owned();
         value.expect("=")?;
         if shape.assigned.iter().any(|known| known.eq_ignore_ascii_case(&column)) {
             return None;
         }
-        if let Some(Piece::Parameter(_)) = value.single_piece() {
+        if let Some(SqlPiece::Parameter(_)) = value.single_piece() {
             shape.roles[value.parameters_since(set_list_start)] = Role::Assigned(column.clone());
         } else {
             check_expression(value, &mut shape.operands)?;
@@ -458,7 +460,7 @@ fn read_conditions(mut tokens: Tokens<'_, '_>, shape: &mut UpdateShape, set_list
         if shape.key.is_empty()
             && let Some(column) = sides.column(&shape.table)
             && sides.expect("=").is_some()
-            && let Some(Piece::Parameter(_)) = sides.single_piece()
+            && let Some(SqlPiece::Parameter(_)) = sides.single_piece()
             && !shape.assigned.iter().any(|known| known.eq_ignore_ascii_case(column))
         {
             column.clone_into(&mut shape.key);
@@ -481,32 +483,32 @@ fn check_expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Optio
         let after = significant.get(at + 1).copied();
         let follows_operand = before.is_some_and(ends_operand);
         match piece {
-            Piece::Word(word) if after == Some(Piece::Other("(")) => {
+            SqlPiece::Word(word) if after == Some(SqlPiece::Other("(")) => {
                 let known = UPDATE_FUNCTIONS.iter().chain(&["AND", "NOT"]);
                 known.into_iter().any(|known| word.eq_ignore_ascii_case(known)).then_some(())?;
             }
-            Piece::Word(word) if is_allowed_keyword(word) => {}
-            Piece::Word(_) => (is_number(*piece) || plain_name(*piece).is_some()).then_some(())?,
-            Piece::Quoted(text) if text.starts_with('`') => plain_name(*piece).map(|_| ())?,
+            SqlPiece::Word(word) if is_allowed_keyword(word) => {}
+            SqlPiece::Word(_) => (is_number(*piece) || plain_name(*piece).is_some()).then_some(())?,
+            SqlPiece::Quoted(text) if text.starts_with('`') => plain_name(*piece).map(|_| ())?,
             // Reject adjacent strings and character set introducers such as `_latin1'x'`.
-            Piece::Quoted(_) => (!follows_operand).then_some(())?,
-            Piece::Parameter(_) => has_typed_operand(&significant, at).then_some(())?,
+            SqlPiece::Quoted(_) => (!follows_operand).then_some(())?,
+            SqlPiece::Parameter(_) => has_typed_operand(&significant, at).then_some(())?,
             // Allow binary operators only, not signs.
-            Piece::Other("-" | "+" | "*") => follows_operand.then_some(())?,
+            SqlPiece::Other("-" | "+" | "*") => follows_operand.then_some(())?,
             // Allow `table.column` only. A fractional literal would have a different type.
-            Piece::Other(".") => {
-                let name = |piece: Option<Piece<'_>>| piece.and_then(plain_name).is_some();
+            SqlPiece::Other(".") => {
+                let name = |piece: Option<SqlPiece<'_>>| piece.and_then(plain_name).is_some();
                 (name(before) && after.and_then(plain_name).is_some()).then_some(())?;
             }
-            Piece::Other("(" | ")" | "," | "=" | "<" | ">" | "!") => {}
-            Piece::Space(_) | Piece::Semicolon | Piece::Other(_) => return None,
+            SqlPiece::Other("(" | ")" | "," | "=" | "<" | ">" | "!") => {}
+            SqlPiece::Space(_) | SqlPiece::Semicolon | SqlPiece::Other(_) => return None,
         }
     }
 
-    if significant.iter().any(|piece| matches!(piece, Piece::Parameter(_))) {
+    if significant.iter().any(|piece| matches!(piece, SqlPiece::Parameter(_))) {
         for (at, piece) in significant.iter().enumerate() {
-            let function = significant.get(at + 1) == Some(&Piece::Other("("));
-            let qualifier = significant.get(at + 1) == Some(&Piece::Other("."));
+            let function = significant.get(at + 1) == Some(&SqlPiece::Other("("));
+            let qualifier = significant.get(at + 1) == Some(&SqlPiece::Other("."));
             if let (Some(name), false) = (plain_name(*piece), function || qualifier) {
                 operands.push(name.to_owned());
             }
@@ -516,11 +518,12 @@ fn check_expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Optio
 }
 
 /// Returns true if the parameter is joined by an operator to a column or an integer.
-fn has_typed_operand(significant: &[Piece<'_>], parameter: usize) -> bool {
-    let typed = |piece: Option<&Piece<'_>>| {
+fn has_typed_operand(significant: &[SqlPiece<'_>], parameter: usize) -> bool {
+    let typed = |piece: Option<&SqlPiece<'_>>| {
         piece.is_some_and(|piece| is_number(*piece) || plain_name(*piece).is_some())
     };
-    let operator = |piece: &Piece<'_>| matches!(piece, Piece::Other("-" | "+" | "*" | "=" | "<" | ">" | "!"));
+    let operator =
+        |piece: &SqlPiece<'_>| matches!(piece, SqlPiece::Other("-" | "+" | "*" | "=" | "<" | ">" | "!"));
     let left = significant[..parameter].iter().rev();
     let operators = left.clone().take_while(|piece| operator(piece)).count();
     if operators > 0 && typed(left.clone().nth(operators)) {
@@ -531,36 +534,36 @@ fn has_typed_operand(significant: &[Piece<'_>], parameter: usize) -> bool {
     // A name followed by `(` is a function, not a column.
     operators > 0
         && typed(right.clone().nth(operators))
-        && right.clone().nth(operators + 1) != Some(&Piece::Other("("))
+        && right.clone().nth(operators + 1) != Some(&SqlPiece::Other("("))
 }
 
 /// Returns whether an operand can end with this piece, so that a binary operator may follow.
-fn ends_operand(piece: Piece<'_>) -> bool {
+fn ends_operand(piece: SqlPiece<'_>) -> bool {
     match piece {
-        Piece::Other(symbol) => symbol == ")",
-        Piece::Word(word) => !["AND", "NOT", "IS"].iter().any(|known| word.eq_ignore_ascii_case(known)),
-        Piece::Quoted(_) | Piece::Parameter(_) => true,
-        Piece::Space(_) | Piece::Semicolon => false,
+        SqlPiece::Other(symbol) => symbol == ")",
+        SqlPiece::Word(word) => !["AND", "NOT", "IS"].iter().any(|known| word.eq_ignore_ascii_case(known)),
+        SqlPiece::Quoted(_) | SqlPiece::Parameter(_) => true,
+        SqlPiece::Space(_) | SqlPiece::Semicolon => false,
     }
 }
 
-fn is_number(piece: Piece<'_>) -> bool {
-    matches!(piece, Piece::Word(word) if word.bytes().all(|byte| byte.is_ascii_digit()))
+fn is_number(piece: SqlPiece<'_>) -> bool {
+    matches!(piece, SqlPiece::Word(word) if word.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 fn is_allowed_keyword(word: &str) -> bool {
     ALLOWED_KEYWORDS.iter().any(|known| word.eq_ignore_ascii_case(known))
 }
 
-fn is_word(piece: Piece<'_>, wanted: &str) -> bool {
-    matches!(piece, Piece::Word(word) if word.eq_ignore_ascii_case(wanted))
+fn is_word(piece: SqlPiece<'_>, wanted: &str) -> bool {
+    matches!(piece, SqlPiece::Word(word) if word.eq_ignore_ascii_case(wanted))
 }
 
 fn mentions(tokens: Tokens<'_, '_>, column: &str) -> bool {
     tokens.remaining_pieces().iter().any(|piece| match piece {
-        Piece::Word(word) => word.eq_ignore_ascii_case(column),
-        Piece::Quoted(text) => text.trim_matches('`').eq_ignore_ascii_case(column),
-        Piece::Space(_) | Piece::Parameter(_) | Piece::Semicolon | Piece::Other(_) => false,
+        SqlPiece::Word(word) => word.eq_ignore_ascii_case(column),
+        SqlPiece::Quoted(text) => text.trim_matches('`').eq_ignore_ascii_case(column),
+        SqlPiece::Space(_) | SqlPiece::Parameter(_) | SqlPiece::Semicolon | SqlPiece::Other(_) => false,
     })
 }
 

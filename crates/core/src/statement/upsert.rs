@@ -3,7 +3,7 @@
 //!
 //! A declared consumer needs the true count, because it compares that with the statement's `expect_rows`.
 
-use super::scan::Piece;
+use super::scan::SqlPiece;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Upsert {
@@ -14,22 +14,22 @@ pub(super) enum Upsert {
 }
 
 /// Returns `None` unless the statement is a REPLACE or has `ON DUPLICATE KEY UPDATE`.
-pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<Upsert> {
+pub(super) fn recognize(pieces: &[SqlPiece<'_>]) -> Option<Upsert> {
     // Keep only the tokens outside parentheses. `VALUES (1, 2), (3, 4)` becomes `VALUES ,`.
     let mut depth = 0_u32;
     let mut outside = Vec::new();
     for piece in pieces {
         match piece {
-            Piece::Other("(") => depth += 1,
-            Piece::Other(")") => depth = depth.saturating_sub(1),
-            Piece::Space(_) | Piece::Semicolon => {}
+            SqlPiece::Other("(") => depth += 1,
+            SqlPiece::Other(")") => depth = depth.saturating_sub(1),
+            SqlPiece::Space(_) | SqlPiece::Semicolon => {}
             piece if depth == 0 => outside.push(*piece),
             _ => {}
         }
     }
 
-    let is_one_of = |piece: &Piece<'_>, words: &[&str]| match piece {
-        Piece::Word(word) => words.iter().any(|known| word.eq_ignore_ascii_case(known)),
+    let is_one_of = |piece: &SqlPiece<'_>, words: &[&str]| match piece {
+        SqlPiece::Word(word) => words.iter().any(|known| word.eq_ignore_ascii_case(known)),
         _ => false,
     };
     let replaces = is_one_of(outside.first()?, &["REPLACE"]);
@@ -46,7 +46,7 @@ pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<Upsert> {
     let listed = outside[rows_keyword + 1..].iter().take_while(|piece| !is_one_of(piece, &["ON", "AS"]));
     let is_single_row = is_one_of(&outside[rows_keyword], &["SET"])
         || is_one_of(&outside[rows_keyword], &["VALUES", "VALUE"])
-            && !listed.into_iter().any(|piece| *piece == Piece::Other(","));
+            && !listed.into_iter().any(|piece| *piece == SqlPiece::Other(","));
     Some(if is_single_row { Upsert::Row } else { Upsert::Rows })
 }
 

@@ -10,7 +10,7 @@
 
 use std::collections::HashMap;
 
-use super::ledger::Span;
+use super::ledger::EventSpan;
 use super::{Observation, Page, Range, Record, SentEvents};
 
 /// The search for one page gives up once it has read this many later events.
@@ -29,7 +29,7 @@ const LATER_ROWS_MAX: u64 = 50_000;
 pub(super) async fn supersede<S: SentEvents>(
     page: &mut Page<Observation>,
     events: &S,
-    span: &Span,
+    span: &EventSpan,
 ) -> Result<u64, S::Error> {
     let mut after = page.events.last().map(|(position, _)| position.clone());
     let mut absent = AbsentRecords::default();

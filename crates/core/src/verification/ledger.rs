@@ -1,9 +1,9 @@
 //! Stores what verification knows about the events that one outbox has sent to one consumer.
 //!
-//! A [`Ledger`] divides the outbox's index into [`Span`]s, which hold counts instead of event ids. `round` updates
-//! the spans, `summary` adds them up, and this file merges them to keep their number small. A round either *reads*
-//! a span, which looks up the consumer's record (usually the marker) of each event, or only *counts* its rows,
-//! which is cheaper and reveals events that were committed or sent late. To *poll* a span is to read it again
+//! A [`SpanLedger`] divides the outbox's index into [`EventSpan`]s, which hold counts instead of event ids. `round`
+//! updates the spans, `summary` adds them up, and this file merges them to keep their number small. A round either
+//! *reads* a span, which looks up the consumer's record (usually the marker) of each event, or only *counts* its
+//! rows, which is cheaper and reveals events that were committed or sent late. To *poll* a span is to read it again
 //! because more of its events may have been applied since.
 //!
 //! A read puts each event into one of three counters:
@@ -13,7 +13,7 @@
 //! - `absent`: the event has no record, and should have one. Only such an event can be lost.
 //! - `unmatched`: the event has no record, and it is unknown whether it should have one (see `matching`).
 //!
-//! A read may split a span, and each piece then has its own [`State`]:
+//! A read may split a span, and each piece then has its own [`SpanState`]:
 //!
 //! | From | To | When |
 //! |---|---|---|
@@ -38,7 +38,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::matching::RECORDS_KEPT;
-use super::progress::Evidence;
+use super::progress::LossEvidence;
 use super::{Baseline, Observation, Position, Range, RangeCount, Record};
 
 /// How far back events are read again after a restore. It is half of the shortest retention of markers.
@@ -54,9 +54,9 @@ const POSTPONED_VERDICT_PENALTY: u64 = 8;
 const SECONDS_PER_HOUR: u64 = 3600;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Ledger {
+pub(super) struct SpanLedger {
     /// Each span starts after the end of the one before it, and the first at the beginning of the table.
-    pub(super) spans: Vec<Span>,
+    pub(super) spans: Vec<EventSpan>,
     /// The start of the last round that read all new events.
     pub(super) caught_up_at: Duration,
     /// Whether the next round skips the events that were sent before it.
@@ -75,10 +75,10 @@ pub(super) struct Ledger {
 /// | `Unread` | Only `sent`, the events left to read. `absent` is stale, and the others are zero. |
 /// | `Skipped` | None. `found` is zero, and the others are stale. |
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Span {
+pub(super) struct EventSpan {
     /// The inclusive end.
     pub(super) end: Position,
-    pub(super) state: State,
+    pub(super) state: SpanState,
     /// The number of sent events, including those for other consumers.
     pub(super) sent: u64,
     /// The number of events that lack a record and should have one.
@@ -92,7 +92,7 @@ pub(super) struct Span {
     /// The start of the round that last read or counted the span.
     pub(super) checked_at: Duration,
     #[serde(default)]
-    pub(super) found: Found,
+    pub(super) found: FoundCounts,
     /// The id of the first event without a record. It shows whether rows that have left the span were deleted or replayed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) first_open: Option<String>,
@@ -109,18 +109,18 @@ const fn cannot_be_ruled_out() -> bool {
 
 /// The numbers of a span's events that have a record or need none. [`super::Summary`] describes each field.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Found {
+pub(super) struct FoundCounts {
     pub(super) matched: u64,
     pub(super) failed: u64,
     pub(super) not_needed: u64,
 }
 
-impl Found {
+impl FoundCounts {
     const NONE: Self = Self { matched: 0, failed: 0, not_needed: 0 };
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum State {
+pub(super) enum SpanState {
     /// The events are never read: they precede the verification, are too old, or an operator has accepted their loss.
     Skipped,
     /// The events must be read again, because the consumer's database has lost records.
@@ -129,15 +129,15 @@ pub(super) enum State {
     /// `has_unsent` says whether the last count found an event that a relay has yet to send.
     Complete { recounts: usize, has_unsent: bool },
     /// Some events have no record yet. `since` is the round that brought the first evidence of their loss.
-    Waiting { evidence: Evidence, since: Duration },
+    Waiting { evidence: LossEvidence, since: Duration },
     /// The consumer has passed events of which it has no record. They are reported as *missing* if that is certain,
     /// and otherwise as *overdue*.
     Lost { is_certain: bool },
 }
 
-impl State {
+impl SpanState {
     pub(super) const COMPLETE: Self = Self::Complete { recounts: 0, has_unsent: false };
-    pub(super) const WAITING: Self = Self::Waiting { evidence: Evidence::None, since: Duration::ZERO };
+    pub(super) const WAITING: Self = Self::Waiting { evidence: LossEvidence::None, since: Duration::ZERO };
 
     /// Returns the state of a span that replaces two neighbours, or `None` if no state is true of both.
     fn merged(self, other: Self) -> Option<Self> {
@@ -166,9 +166,9 @@ impl State {
     }
 }
 
-impl Span {
+impl EventSpan {
     /// Returns a span without events, for the round that started at `now`.
-    pub(super) const fn empty(end: Position, state: State, sent_after: Duration, now: Duration) -> Self {
+    pub(super) const fn empty(end: Position, state: SpanState, sent_after: Duration, now: Duration) -> Self {
         Self {
             end,
             state,
@@ -178,7 +178,7 @@ impl Span {
             sent_after,
             sent_before: now,
             checked_at: now,
-            found: Found::NONE,
+            found: FoundCounts::NONE,
             first_open: None,
             had_records: false,
         }
@@ -212,24 +212,24 @@ impl Span {
     /// Returns the number of events that keep the span open.
     pub(super) const fn open_events(&self) -> u64 {
         match self.state {
-            State::Skipped | State::Complete { .. } => 0,
-            State::Unread => self.sent,
-            State::Waiting { .. } | State::Lost { .. } => self.without_record(),
+            SpanState::Skipped | SpanState::Complete { .. } => 0,
+            SpanState::Unread => self.sent,
+            SpanState::Waiting { .. } | SpanState::Lost { .. } => self.without_record(),
         }
     }
 
     /// Returns how many events are *dropped*, that is, reported as unchecked, if no round judges the span again, as
     /// after a config change.
     pub(super) const fn dropped_if_abandoned(&self) -> u64 {
-        if matches!(self.state, State::Complete { .. }) { self.unmatched } else { self.open_events() }
+        if matches!(self.state, SpanState::Complete { .. }) { self.unmatched } else { self.open_events() }
     }
 
     /// Makes a complete span with unmatched events wait again. It stays complete if a clean-up job may have deleted
     /// the records of its matched events, which would then look lost.
     pub(super) fn reopen_unmatched(&mut self, now: Duration) {
         let may_be_cleaned = self.may_have_matched() && self.sent_after + RECORDS_KEPT < now;
-        if matches!(self.state, State::Complete { .. }) && self.unmatched > 0 && !may_be_cleaned {
-            self.state = State::WAITING;
+        if matches!(self.state, SpanState::Complete { .. }) && self.unmatched > 0 && !may_be_cleaned {
+            self.state = SpanState::WAITING;
         }
     }
 
@@ -241,8 +241,8 @@ impl Span {
     /// Discards the results of earlier reads.
     pub(super) const fn mark_unread(&mut self) {
         self.had_records |= self.may_have_matched();
-        self.state = State::Unread;
-        self.found = Found::NONE;
+        self.state = SpanState::Unread;
+        self.found = FoundCounts::NONE;
         self.unmatched = 0;
     }
 
@@ -251,16 +251,16 @@ impl Span {
     }
 
     pub(super) const fn is_waiting(&self) -> bool {
-        matches!(self.state, State::Waiting { .. })
+        matches!(self.state, SpanState::Waiting { .. })
     }
 
     pub(super) const fn is_lost(&self) -> bool {
-        matches!(self.state, State::Lost { .. })
+        matches!(self.state, SpanState::Lost { .. })
     }
 
     /// Returns whether the span keeps the verified time from advancing.
     pub(super) const fn is_open(&self) -> bool {
-        matches!(self.state, State::Unread | State::Waiting { .. } | State::Lost { .. })
+        matches!(self.state, SpanState::Unread | SpanState::Waiting { .. } | SpanState::Lost { .. })
     }
 
     /// Estimates when one of the span's events was created. A producer's clock or time zone may be ahead.
@@ -269,25 +269,26 @@ impl Span {
     }
 
     pub(super) const fn skip(&mut self) {
-        self.state = State::Skipped;
-        self.found = Found::NONE;
+        self.state = SpanState::Skipped;
+        self.found = FoundCounts::NONE;
     }
 
     /// Discards the evidence that the consumer has passed a waiting span.
     pub(super) const fn clear_evidence(&mut self) {
         if self.is_waiting() {
-            self.state = State::WAITING;
+            self.state = SpanState::WAITING;
         }
     }
 
     /// Returns whether the events are lost if the next read still finds no record.
     pub(super) fn awaits_verdict(&self, now: Duration, processing_time: Duration) -> bool {
-        matches!(self.state, State::Waiting { evidence, since } if evidence >= Evidence::Probable && now >= since + processing_time)
+        matches!(self.state, SpanState::Waiting { evidence, since }
+            if evidence >= LossEvidence::Probable && now >= since + processing_time)
     }
 
     /// Returns whether a complete span is due for a count. `interval` is the time between two rounds.
     pub(super) fn needs_count(&self, now: Duration, interval: Duration) -> bool {
-        let State::Complete { recounts, has_unsent } = self.state else { return false };
+        let SpanState::Complete { recounts, has_unsent } = self.state else { return false };
         let rounds_for_unsent =
             has_unsent.then(|| u32::try_from(1 + self.sent / COUNTED_ROWS_PER_ROUND).unwrap_or(u32::MAX));
         let rounds = RECOUNT_AFTER_ROUNDS.get(recounts).copied().into_iter().chain(rounds_for_unsent).min();
@@ -300,24 +301,29 @@ impl Span {
         let hour = |span: &Self| span.sent_before.as_secs() / SECONDS_PER_HOUR;
         self.state == next.state
             && self.found.failed + next.found.failed == 0
-            && (self.state == State::Skipped || self.has_found_counts() == next.has_found_counts())
+            && (self.state == SpanState::Skipped || self.has_found_counts() == next.has_found_counts())
             && match self.state {
-                State::Skipped => true,
-                State::Complete { recounts, has_unsent: false } if recounts >= RECOUNT_AFTER_ROUNDS.len() => {
+                SpanState::Skipped => true,
+                SpanState::Complete { recounts, has_unsent: false }
+                    if recounts >= RECOUNT_AFTER_ROUNDS.len() =>
+                {
                     // All counts are done. One span per hour remains, so that old events can expire.
                     hour(self) == hour(next)
                 }
                 // Spans merge only after their first count, which shows which of them have unsent or late events.
-                State::Complete { recounts: 1.., has_unsent: false } => {
+                SpanState::Complete { recounts: 1.., has_unsent: false } => {
                     self.checked_at == next.checked_at && self.sent + next.sent <= COUNTED_SPAN_ROWS_MAX
                 }
-                State::Complete { .. } | State::Unread | State::Waiting { .. } | State::Lost { .. } => false,
+                SpanState::Complete { .. }
+                | SpanState::Unread
+                | SpanState::Waiting { .. }
+                | SpanState::Lost { .. } => false,
             }
     }
 
     /// Extends the span to the end of the next one. The counters add up, and the times must still enclose every
     /// event that keeps the span open.
-    fn absorb(&mut self, next: &Self, state: State) {
+    fn absorb(&mut self, next: &Self, state: SpanState) {
         // Beside an open span, the times of a complete one do not matter.
         if self.is_open() == next.is_open() {
             self.sent_after = self.sent_after.min(next.sent_after);
@@ -341,17 +347,17 @@ impl Span {
 
     /// Records a count that found no further event.
     pub(super) fn record_count(&mut self, count: RangeCount, now: Duration) {
-        if let State::Complete { recounts, .. } = self.state {
+        if let SpanState::Complete { recounts, .. } = self.state {
             // While unsent events make the counts frequent, they must not use up the schedule.
             let recounts = if count.has_unsent { recounts.max(1) } else { recounts + 1 };
-            self.state = State::Complete { recounts, has_unsent: count.has_unsent };
+            self.state = SpanState::Complete { recounts, has_unsent: count.has_unsent };
             self.sent = count.sent;
             self.checked_at = now;
         }
     }
 }
 
-impl Ledger {
+impl SpanLedger {
     pub(super) const fn new(now: Duration) -> Self {
         Self { spans: Vec::new(), caught_up_at: now, is_starting: true, wasted_rows: 0 }
     }
@@ -359,12 +365,12 @@ impl Ledger {
     /// Skips the events that were sent before the relay started, the *baseline*. A *gap* is a range among them with
     /// only unsent events, such as delayed ones. It is counted until those are sent.
     pub(super) fn from_baseline(Baseline { taken_at, newest, gaps, .. }: Baseline) -> Self {
-        let skipped = |end| Span::empty(end, State::Skipped, taken_at, taken_at);
-        let unsent = State::Complete { recounts: 0, has_unsent: true };
+        let skipped = |end| EventSpan::empty(end, SpanState::Skipped, taken_at, taken_at);
+        let unsent = SpanState::Complete { recounts: 0, has_unsent: true };
         let mut spans = Vec::new();
         for Range { after, through } in gaps.into_iter().rev() {
             spans.extend(after.map(skipped));
-            spans.push(Span::empty(through, unsent, taken_at, taken_at));
+            spans.push(EventSpan::empty(through, unsent, taken_at, taken_at));
         }
         spans.extend(newest.map(skipped));
         Self { spans, is_starting: false, ..Self::new(taken_at) }
@@ -388,7 +394,7 @@ impl Ledger {
 
     /// Skips all spans except the lost ones. The next round also skips the events that are sent until then.
     pub(super) fn restart(&mut self) {
-        self.spans.iter_mut().filter(|span| !span.is_lost()).for_each(Span::skip);
+        self.spans.iter_mut().filter(|span| !span.is_lost()).for_each(EventSpan::skip);
         self.is_starting = true;
     }
 
@@ -398,7 +404,9 @@ impl Ledger {
         for span in &mut self.spans {
             // A span with failed events is polled, so its `checked_at` never becomes old.
             let aged_from = if span.found.failed > 0 { span.sent_before } else { span.checked_at };
-            if matches!(span.state, State::Complete { has_unsent: false, .. }) && aged_from + HISTORY < now {
+            if matches!(span.state, SpanState::Complete { has_unsent: false, .. })
+                && aged_from + HISTORY < now
+            {
                 sent_before = sent_before.max(Some(span.sent_before));
                 span.skip();
             }
@@ -429,7 +437,7 @@ impl Ledger {
             let pairs = self.spans.windows(2).enumerate().filter_map(|(index, pair)| {
                 let state = pair[0].state.merged(pair[1].state)?;
                 let postpones_verdict =
-                    pair.iter().all(Span::is_waiting) && pair[0].sent_before != pair[1].sent_before;
+                    pair.iter().all(EventSpan::is_waiting) && pair[0].sent_before != pair[1].sent_before;
                 let penalty = if postpones_verdict { POSTPONED_VERDICT_PENALTY } else { 1 };
                 Some(((pair[0].sent + pair[1].sent) * penalty, index, state))
             });

@@ -1,11 +1,11 @@
 //! Decides whether a consumer has passed an event, so that the message can no longer be waiting in its queue.
 //!
 //! Verification reports an event without a record as lost only then. At the end of each round, `round::verdict`
-//! adds the state of the queue to [`ProgressHistory`], and asks for the [`Evidence`] about the waiting events.
+//! adds the state of the queue to [`ProgressHistory`], and asks for the [`LossEvidence`] about the waiting events.
 //! There are two main signs:
 //!
 //! - The queue was *drained*: after the event was sent, the queue was empty, or the group reached the end offsets
-//!   of a later [`Snapshot`].
+//!   of a later [`OffsetSnapshot`].
 //! - The event was *overtaken*: the consumer has applied an event that was sent later.
 //!
 //! Each round that suggests a loss raises the evidence by one step, up to `Probable`. A proof makes it `Certain` at
@@ -76,13 +76,13 @@ impl Progress {
         else {
             return false;
         };
-        Snapshot::of(earlier, Duration::ZERO).is_reached(partitions, |now| now.next)
+        OffsetSnapshot::of(earlier, Duration::ZERO).is_reached(partitions, |now| now.next)
     }
 }
 
 /// How strongly the rounds so far show that the consumer has passed an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) enum Evidence {
+pub(super) enum LossEvidence {
     None,
     /// One round suggests it.
     Suspected,
@@ -96,7 +96,7 @@ pub(super) enum Evidence {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ProgressHistory {
     /// The oldest is first.
-    snapshots: Vec<Snapshot>,
+    snapshots: Vec<OffsetSnapshot>,
     /// The broker has delivered every message that it held at this time.
     drained_until: Option<Duration>,
     /// Like `drained_until`, by [`PartitionOffsets::furthest`].
@@ -111,12 +111,12 @@ pub(super) struct ProgressHistory {
 
 /// The end offsets of all partitions at one time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Snapshot {
+struct OffsetSnapshot {
     taken_at: Duration,
     ends: BTreeMap<String, u64>,
 }
 
-impl Snapshot {
+impl OffsetSnapshot {
     fn of(partitions: &BTreeMap<String, PartitionOffsets>, taken_at: Duration) -> Self {
         Self {
             taken_at,
@@ -135,7 +135,7 @@ impl Snapshot {
 }
 
 /// The facts of the current round.
-pub(super) struct Reading<'a> {
+pub(super) struct RoundFacts<'a> {
     pub(super) progress: &'a Progress,
     pub(super) now: Duration,
     pub(super) settings: &'a Settings,
@@ -165,7 +165,7 @@ impl ProgressHistory {
         if is_newest { created_at.max(sent_after) } else { created_at }
     }
 
-    pub(super) fn record(&mut self, reading: &Reading<'_>) {
+    pub(super) fn record(&mut self, reading: &RoundFacts<'_>) {
         self.newest_applied = self.newest_applied.max(reading.newly_applied);
         match reading.progress {
             Progress::Unknown | Progress::Accepted | Progress::Queue { is_empty: false, .. } => {}
@@ -178,7 +178,7 @@ impl ProgressHistory {
                 if self.snapshots.len() == SNAPSHOTS_MAX {
                     self.snapshots.remove(SNAPSHOTS_MAX / 2);
                 }
-                self.snapshots.push(Snapshot::of(partitions, reading.now));
+                self.snapshots.push(OffsetSnapshot::of(partitions, reading.now));
                 let passed = self.snapshots.iter().rposition(|it| it.is_reached(partitions, |now| now.next));
                 self.drained_until = passed.map(|index| self.snapshots[index].taken_at);
                 let reached =
@@ -192,12 +192,12 @@ impl ProgressHistory {
     /// Adds the current round to the `earlier` evidence about events that were sent before `sent_before`.
     pub(super) fn evidence(
         &self,
-        reading: &Reading<'_>,
+        reading: &RoundFacts<'_>,
         sent_before: Duration,
-        earlier: Evidence,
-    ) -> Evidence {
+        earlier: LossEvidence,
+    ) -> LossEvidence {
         if sent_before >= reading.now {
-            return Evidence::None;
+            return LossEvidence::None;
         }
 
         let was_drained = self.drained_until > Some(sent_before);
@@ -208,16 +208,16 @@ impl ProgressHistory {
         let suggests_loss = match *reading.progress {
             // The messages that a stopped consumer held are back in the queue.
             Progress::Unknown | Progress::Queue { is_empty: false, may_have_consumers: false, .. } => {
-                return Evidence::None;
+                return LossEvidence::None;
             }
-            Progress::Accepted => return Evidence::Certain,
-            Progress::Offsets { in_order: true, .. } if was_drained => return Evidence::Certain,
+            Progress::Accepted => return LossEvidence::Certain,
+            Progress::Offsets { in_order: true, .. } if was_drained => return LossEvidence::Certain,
             Progress::Offsets { in_order: true, .. } => {
                 let may_have_passed =
                     reading.settings.is_foreign && self.possibly_drained_until > Some(sent_before);
                 // If the evidence was certain before, the group has been rewound.
-                if !may_have_passed || earlier == Evidence::Certain {
-                    return Evidence::None;
+                if !may_have_passed || earlier == LossEvidence::Certain {
+                    return LossEvidence::None;
                 }
                 is_being_overtaken
             }
@@ -234,9 +234,11 @@ impl ProgressHistory {
         };
 
         match earlier {
-            Evidence::None if suggests_loss => Evidence::Suspected,
-            Evidence::Suspected if suggests_loss => Evidence::Probable,
-            Evidence::None | Evidence::Suspected | Evidence::Probable | Evidence::Certain => earlier,
+            LossEvidence::None if suggests_loss => LossEvidence::Suspected,
+            LossEvidence::Suspected if suggests_loss => LossEvidence::Probable,
+            LossEvidence::None | LossEvidence::Suspected | LossEvidence::Probable | LossEvidence::Certain => {
+                earlier
+            }
         }
     }
 }
@@ -265,13 +267,13 @@ mod tests {
     }
 
     /// Returns the evidence about an event that was sent at minute 0, after one round in each following minute.
-    fn evidence_after(rounds: &[Progress], applies_later_events: bool, has_priorities: bool) -> Evidence {
+    fn evidence_after(rounds: &[Progress], applies_later_events: bool, has_priorities: bool) -> LossEvidence {
         let mut history = ProgressHistory { has_priorities, ..ProgressHistory::default() };
-        (1..).zip(rounds).fold(Evidence::None, |earlier, (minute, progress)| {
+        (1..).zip(rounds).fold(LossEvidence::None, |earlier, (minute, progress)| {
             let now = Duration::from_mins(minute);
             let newly_applied = applies_later_events.then_some(now);
             let reading =
-                Reading { progress, now, settings: &SETTINGS, newly_applied, is_falling_behind: false };
+                RoundFacts { progress, now, settings: &SETTINGS, newly_applied, is_falling_behind: false };
             history.record(&reading);
             history.evidence(&reading, Duration::ZERO, earlier)
         })
@@ -279,7 +281,7 @@ mod tests {
 
     #[test]
     fn only_the_consumers_progress_is_evidence_of_a_loss() {
-        use Evidence::{Certain, None, Probable};
+        use LossEvidence::{Certain, None, Probable};
         let cases = [
             ("stopped consumer", vec![queue(false, false, true); 100], false, None),
             ("backlog", vec![queue(false, true, true); 100], false, None),
@@ -310,15 +312,15 @@ mod tests {
 
     #[test]
     fn a_message_with_a_priority_may_overtake_a_backlog() {
-        assert_eq!(evidence_after(&vec![queue(false, true, true); 100], true, true), Evidence::None);
+        assert_eq!(evidence_after(&vec![queue(false, true, true); 100], true, true), LossEvidence::None);
     }
 
     #[test]
     fn further_events_that_leave_the_queue_empty_suggest_a_loss_only_at_our_own_consumer() {
         let progress = &queue(true, true, true);
-        for (is_foreign, expected) in [(false, Evidence::Suspected), (true, Evidence::None)] {
+        for (is_foreign, expected) in [(false, LossEvidence::Suspected), (true, LossEvidence::None)] {
             let settings = &Settings { is_foreign, ..SETTINGS };
-            let reading = Reading {
+            let reading = RoundFacts {
                 progress,
                 now: settings.interval,
                 settings,
@@ -327,7 +329,7 @@ mod tests {
             };
 
             assert_eq!(
-                ProgressHistory::default().evidence(&reading, Duration::ZERO, Evidence::None),
+                ProgressHistory::default().evidence(&reading, Duration::ZERO, LossEvidence::None),
                 expected
             );
         }

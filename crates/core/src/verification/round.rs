@@ -18,7 +18,7 @@
 
 use std::time::Duration;
 
-use super::ledger::{Ledger, Span, State};
+use super::ledger::{EventSpan, SpanLedger, SpanState};
 use super::progress::Progress;
 use super::{Baseline, Position, Range, SentEvents, Sentinel, Settings, Verification};
 
@@ -75,10 +75,10 @@ struct SentBetween {
 }
 
 /// An outbox and its ledger during a round.
-struct Outbox<'a, S> {
+struct RoundOutbox<'a, S> {
     name: &'a str,
     events: &'a S,
-    ledger: &'a mut Ledger,
+    ledger: &'a mut SpanLedger,
 }
 
 impl Round {
@@ -97,7 +97,7 @@ impl Round {
         if !self.state.ledgers.contains_key(name) {
             self.state.since = self.state.since.max(Some(baseline.taken_at));
             self.state.closed.add_dropped(baseline.unlisted, baseline.taken_at);
-            self.state.ledgers.insert(name.to_owned(), Ledger::from_baseline(baseline));
+            self.state.ledgers.insert(name.to_owned(), SpanLedger::from_baseline(baseline));
         }
     }
 
@@ -109,8 +109,8 @@ impl Round {
     /// Checks one outbox.
     pub async fn check<S: SentEvents>(&mut self, name: &str, events: &S) -> Result<(), S::Error> {
         let newest = events.newest().await?;
-        let mut ledger = self.state.ledgers.remove(name).unwrap_or(Ledger::new(self.now));
-        let outbox = &mut Outbox { name, events, ledger: &mut ledger };
+        let mut ledger = self.state.ledgers.remove(name).unwrap_or(SpanLedger::new(self.now));
+        let outbox = &mut RoundOutbox { name, events, ledger: &mut ledger };
         let checking = async {
             self.revisit_due_spans(outbox).await?;
             if outbox.ledger.is_starting {
@@ -140,7 +140,10 @@ impl Round {
     }
 
     /// Counts the complete spans that are due, and reads the waiting spans that have probably changed or await a verdict.
-    async fn revisit_due_spans<S: SentEvents>(&mut self, outbox: &mut Outbox<'_, S>) -> Result<(), S::Error> {
+    async fn revisit_due_spans<S: SentEvents>(
+        &mut self,
+        outbox: &mut RoundOutbox<'_, S>,
+    ) -> Result<(), S::Error> {
         // A consumer works on the oldest waiting span, and then on those that follow.
         let mut is_oldest = true;
         let mut follows_change = false;
@@ -159,7 +162,7 @@ impl Round {
                 // Polling skips a span that this round has counted. A span with unsent events may be counted in
                 // every round, so its failed events must be read here.
                 let misses_polls =
-                    span.may_advance() && matches!(span.state, State::Complete { has_unsent: true, .. });
+                    span.may_advance() && matches!(span.state, SpanState::Complete { has_unsent: true, .. });
                 if count.sent > span.sent || misses_polls {
                     self.read_again(outbox, index).await?;
                 } else {
@@ -175,7 +178,7 @@ impl Round {
     /// ([`Verification::restart`]), the events since the previous round count as dropped.
     async fn skip_earlier_events<S: SentEvents>(
         &mut self,
-        outbox: &mut Outbox<'_, S>,
+        outbox: &mut RoundOutbox<'_, S>,
         newest: Option<Position>,
     ) -> Result<(), S::Error> {
         let ledger = &mut *outbox.ledger;
@@ -186,7 +189,7 @@ impl Round {
                 let range = Range { after: ledger.cursor().cloned(), through: newest.clone() };
                 self.state.closed.add_dropped(outbox.events.count(&range).await?.sent, self.now);
             }
-            ledger.spans.push(Span::empty(newest, State::Skipped, ledger.caught_up_at, self.now));
+            ledger.spans.push(EventSpan::empty(newest, SpanState::Skipped, ledger.caught_up_at, self.now));
             self.findings.has_skipped = true;
         }
         ledger.is_starting = false;
@@ -196,13 +199,14 @@ impl Round {
 
     async fn read_new_events<S: SentEvents>(
         &mut self,
-        outbox: &mut Outbox<'_, S>,
+        outbox: &mut RoundOutbox<'_, S>,
         newest: Option<Position>,
     ) -> Result<(), S::Error> {
         let ledger = &mut *outbox.ledger;
         while let Some(newest) = newest.as_ref().filter(|newest| ledger.cursor() != Some(newest)) {
             let range = Range { after: ledger.cursor().cloned(), through: newest.clone() };
-            let mut whole = Span::empty(newest.clone(), State::WAITING, ledger.caught_up_at, self.now);
+            let mut whole =
+                EventSpan::empty(newest.clone(), SpanState::WAITING, ledger.caught_up_at, self.now);
             let page = outbox.events.read(&range).await?;
 
             // If the range is empty, the newest event precedes the cursor: the table's ids or its clock have gone back,
@@ -229,17 +233,17 @@ impl Round {
     /// Reads the spans that a restore has made unknown, a page at a time, because they can be very large.
     async fn read_restored_spans<S: SentEvents>(
         &mut self,
-        outbox: &mut Outbox<'_, S>,
+        outbox: &mut RoundOutbox<'_, S>,
     ) -> Result<(), S::Error> {
         let ledger = &mut *outbox.ledger;
-        while let Some(index) = ledger.spans.iter().position(|span| span.state == State::Unread) {
+        while let Some(index) = ledger.spans.iter().position(|span| span.state == SpanState::Unread) {
             let range = ledger.range(index);
             let page = outbox.events.read(&range).await?;
             let unread = &mut ledger.spans[index];
             unread.sent = unread.sent.saturating_sub(page.events.len() as u64);
-            let whole = Span {
+            let whole = EventSpan {
                 had_records: unread.had_records,
-                ..Span::empty(range.through.clone(), State::WAITING, unread.sent_after, self.now)
+                ..EventSpan::empty(range.through.clone(), SpanState::WAITING, unread.sent_after, self.now)
             };
             let mut pieces = Pieces::default();
             self.divide(outbox.name, &range, &page, &whole, &mut pieces);
@@ -258,7 +262,7 @@ impl Round {
     /// it.
     async fn poll_unfinished_spans<S: SentEvents>(
         &mut self,
-        outbox: &mut Outbox<'_, S>,
+        outbox: &mut RoundOutbox<'_, S>,
     ) -> Result<(), S::Error> {
         outbox.ledger.wasted_rows = outbox.ledger.wasted_rows.saturating_sub(WASTED_ROWS_PER_ROUND);
         while outbox.ledger.wasted_rows < WASTED_ROWS_PER_ROUND && outbox.events.has_time() {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::Verification;
-use super::ledger::{HISTORY, Span, State};
+use super::ledger::{EventSpan, HISTORY, SpanState};
 
 /// The result of a consumer's verification.
 ///
@@ -87,7 +87,7 @@ impl ClosedCounts {
 
     /// Takes over the counts of a span that an operator has accepted. Call it before the span is skipped. Its
     /// failed events count as accepted too, because no round will see whether they are applied later.
-    pub(super) fn add_accepted(&mut self, outbox: &str, span: &Span) {
+    pub(super) fn add_accepted(&mut self, outbox: &str, span: &EventSpan) {
         self.accepted += span.without_record() + span.found.failed;
         *self.matched.entry(outbox.to_owned()).or_default() += span.found.matched;
         self.until = self.until.max(Some(span.checked_at));
@@ -129,15 +129,15 @@ impl Verification {
 
         for span in self.spans() {
             match span.state {
-                State::Skipped => continue,
-                State::Unread | State::Waiting { .. } => summary.waiting += span.open_events(),
+                SpanState::Skipped => continue,
+                SpanState::Unread | SpanState::Waiting { .. } => summary.waiting += span.open_events(),
                 // An earlier release has discarded this span's counts, so the period starts after the span.
-                State::Complete { .. } if !span.has_found_counts() => {
+                SpanState::Complete { .. } if !span.has_found_counts() => {
                     summary.since = summary.since.max(Some(span.sent_before));
                 }
-                State::Complete { .. } => {}
-                State::Lost { is_certain: true } => summary.missing += span.absent,
-                State::Lost { is_certain: false } => summary.overdue += span.absent,
+                SpanState::Complete { .. } => {}
+                SpanState::Lost { is_certain: true } => summary.missing += span.absent,
+                SpanState::Lost { is_certain: false } => summary.overdue += span.absent,
             }
 
             summary.not_needed += span.found.not_needed;

@@ -24,7 +24,7 @@ const RESPONSE_FLAG: i32 = 1;
 
 /// A request or a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Command {
+pub(crate) struct RemotingCommand {
     /// The request code, or the response code (0 for success).
     pub code: i32,
     /// The request id.
@@ -39,33 +39,33 @@ pub(crate) struct Command {
 }
 
 /// A header field value. All of them are strings on the wire.
-pub(crate) struct FieldValue(String);
+pub(crate) struct HeaderField(String);
 
-impl From<&str> for FieldValue {
+impl From<&str> for HeaderField {
     fn from(value: &str) -> Self {
         Self(value.to_owned())
     }
 }
 
-impl From<String> for FieldValue {
+impl From<String> for HeaderField {
     fn from(value: String) -> Self {
         Self(value)
     }
 }
 
-impl From<u64> for FieldValue {
+impl From<u64> for HeaderField {
     fn from(value: u64) -> Self {
         Self(value.to_string())
     }
 }
 
-impl From<u32> for FieldValue {
+impl From<u32> for HeaderField {
     fn from(value: u32) -> Self {
         Self(value.to_string())
     }
 }
 
-impl From<bool> for FieldValue {
+impl From<bool> for HeaderField {
     fn from(value: bool) -> Self {
         Self(value.to_string())
     }
@@ -73,7 +73,7 @@ impl From<bool> for FieldValue {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Header {
+struct RemotingHeader {
     code: i32,
     #[serde(default)]
     flag: i32,
@@ -88,12 +88,12 @@ struct Header {
     ext_fields: Option<BTreeMap<String, String>>,
 }
 
-impl Command {
+impl RemotingCommand {
     pub fn request(code: i32) -> Self {
         Self { code, opaque: 1, flag: 0, remark: None, fields: BTreeMap::new(), body: Bytes::new() }
     }
 
-    pub fn with(mut self, name: &str, value: impl Into<FieldValue>) -> Self {
+    pub fn with(mut self, name: &str, value: impl Into<HeaderField>) -> Self {
         self.fields.insert(name.to_owned(), value.into().0);
         self
     }
@@ -128,7 +128,7 @@ impl Command {
     }
 
     pub fn encode(&self) -> Bytes {
-        let header = Header {
+        let header = RemotingHeader {
             code: self.code,
             flag: self.flag,
             // Early releases of 4.9 do not know "RUST".
@@ -163,7 +163,7 @@ impl Command {
         if rest.len() < length {
             return Err(format!("the header length {length} exceeds the frame length {}", frame.len()));
         }
-        let header: Header =
+        let header: RemotingHeader =
             serde_json::from_slice(&rest[..length]).map_err(|error| format!("header: {error}"))?;
         Ok(Self {
             code: header.code,

@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
-use super::command::{Command, FRAME_BYTES_MAX};
+use super::command::{FRAME_BYTES_MAX, RemotingCommand};
 use super::error::AdminError;
 use crate::options::TlsOptions;
 
@@ -37,18 +37,18 @@ impl Security {
 }
 
 /// A plain or TLS socket.
-pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+pub(crate) trait RemotingStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> RemotingStream for T {}
 
 /// A connection to one server. It is opened on the first request and reopened after a failure.
-pub(super) struct Connection<'a> {
+pub(super) struct AdminConnection<'a> {
     address: &'a str,
     security: &'a Security,
-    stream: Option<Box<dyn Stream>>,
+    stream: Option<Box<dyn RemotingStream>>,
 }
 
-impl<'a> Connection<'a> {
+impl<'a> AdminConnection<'a> {
     pub(super) const fn to(address: &'a str, security: &'a Security) -> Self {
         Self { address, security, stream: None }
     }
@@ -57,7 +57,7 @@ impl<'a> Connection<'a> {
         self.address
     }
 
-    pub(super) fn into_stream(self) -> Option<Box<dyn Stream>> {
+    pub(super) fn into_stream(self) -> Option<Box<dyn RemotingStream>> {
         self.stream
     }
 
@@ -65,9 +65,9 @@ impl<'a> Connection<'a> {
     pub(super) async fn exchange(
         &mut self,
         call: &'static str,
-        request: &Command,
+        request: &RemotingCommand,
         deadline: Duration,
-    ) -> Result<Command, AdminError> {
+    ) -> Result<RemotingCommand, AdminError> {
         let address = self.address.to_owned();
         match timeout(deadline, self.round_trip(call, request)).await {
             Ok(answered) => answered,
@@ -75,7 +75,11 @@ impl<'a> Connection<'a> {
         }
     }
 
-    async fn round_trip(&mut self, call: &'static str, request: &Command) -> Result<Command, AdminError> {
+    async fn round_trip(
+        &mut self,
+        call: &'static str,
+        request: &RemotingCommand,
+    ) -> Result<RemotingCommand, AdminError> {
         let address = self.address;
         let broken = |cause| AdminError::Broken { address: address.to_owned(), call, cause };
 
@@ -101,7 +105,7 @@ pub(crate) async fn read_command(
     stream: &mut (impl AsyncRead + Unpin),
     address: &str,
     call: &'static str,
-) -> Result<Command, AdminError> {
+) -> Result<RemotingCommand, AdminError> {
     let broken = |cause| AdminError::Broken { address: address.to_owned(), call, cause };
     let malformed = |reason| AdminError::Malformed { address: address.to_owned(), call, reason };
     let length = stream.read_u32().await.map_err(broken)?;
@@ -112,11 +116,11 @@ pub(crate) async fn read_command(
         )));
     }
     let frame = read_exactly(stream, length).await.map_err(broken)?;
-    Command::decode(&frame).map_err(malformed)
+    RemotingCommand::decode(&frame).map_err(malformed)
 }
 
 /// Connects. A TLS failure never falls back to plain text.
-async fn open(address: &str, security: &Security) -> Result<Box<dyn Stream>, AdminError> {
+async fn open(address: &str, security: &Security) -> Result<Box<dyn RemotingStream>, AdminError> {
     let insecure =
         |error: TlsError| AdminError::Insecure { address: address.to_owned(), reason: error.to_string() };
     let tls = security.tls().await.map_err(insecure)?;

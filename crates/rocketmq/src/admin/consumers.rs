@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::command::Command;
+use super::command::RemotingCommand;
 use super::{Admin, AdminError, missing_as_none, parse_body, read_number_field, request, response};
 use crate::classic::link::NO_PERMISSION;
 
@@ -75,7 +75,7 @@ struct GroupTable {
 #[serde(rename_all = "camelCase")]
 struct ConsumerConnection {
     #[serde(default)]
-    connection_set: Vec<Connection>,
+    connection_set: Vec<MemberConnection>,
     #[serde(default)]
     subscription_table: BTreeMap<String, Subscribed>,
     message_model: Option<String>,
@@ -83,7 +83,7 @@ struct ConsumerConnection {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Connection {
+struct MemberConnection {
     client_id: String,
 }
 
@@ -110,7 +110,7 @@ impl Admin {
         loop {
             // Newer brokers return pages, which are consistent as long as the data version is unchanged.
             let mut request =
-                Command::request(request::GET_GROUPS).with("groupSeq", groups.len().to_string());
+                RemotingCommand::request(request::GET_GROUPS).with("groupSeq", groups.len().to_string());
             if let Some(version) = version {
                 request = request.with("dataVersion", serde_json::Value::to_string(&version));
             }
@@ -148,15 +148,16 @@ impl Admin {
     /// defaults.
     pub async fn put_group(&self, address: &str, group: &GroupConfig) -> Result<(), AdminError> {
         let body = serde_json::to_vec(group).expect("a group config serializes to JSON");
-        let request = Command::request(request::UPDATE_AND_CREATE_GROUP).with_body(body);
+        let request = RemotingCommand::request(request::UPDATE_AND_CREATE_GROUP).with_body(body);
         self.call(address, "to create or update a consumer group", request).await.map(drop)
     }
 
     /// Deletes a consumer group and its offsets from every master.
     pub async fn delete_group(&self, name: &str) -> Result<(), AdminError> {
         for broker in self.masters().await? {
-            let request =
-                Command::request(request::DELETE_GROUP).with("groupName", name).with("cleanOffset", true);
+            let request = RemotingCommand::request(request::DELETE_GROUP)
+                .with("groupName", name)
+                .with("cleanOffset", true);
             self.call(&broker.address, "to delete a consumer group", request).await?;
         }
         Ok(())
@@ -179,7 +180,7 @@ impl Admin {
         address: &str,
         group: &str,
     ) -> Result<Option<ConsumerConnection>, AdminError> {
-        let request = Command::request(request::GET_CONSUMERS).with("consumerGroup", group);
+        let request = RemotingCommand::request(request::GET_CONSUMERS).with("consumerGroup", group);
         let answered =
             self.call_json::<ConsumerConnection>(address, "for the consumers of a group", request).await;
         missing_as_none(answered, response::CONSUMERS_NOT_ONLINE)
@@ -188,7 +189,8 @@ impl Admin {
     /// The offset that the next message of a queue will have.
     pub async fn end_offset(&self, address: &str, topic: &str, queue: u32) -> Result<u64, AdminError> {
         const CALL: &str = "for the end of a queue";
-        let request = Command::request(request::GET_MAX_OFFSET).with("topic", topic).with("queueId", queue);
+        let request =
+            RemotingCommand::request(request::GET_MAX_OFFSET).with("topic", topic).with("queueId", queue);
         let answer = self.call(address, CALL, request).await?;
         read_number_field(address, CALL, &answer, "offset")
     }
@@ -196,7 +198,8 @@ impl Admin {
     /// Returns the offset of a queue's oldest message, or [`Self::end_offset`] if the queue is empty.
     pub async fn first_offset(&self, address: &str, topic: &str, queue: u32) -> Result<u64, AdminError> {
         const CALL: &str = "for the beginning of a queue";
-        let request = Command::request(request::GET_MIN_OFFSET).with("topic", topic).with("queueId", queue);
+        let request =
+            RemotingCommand::request(request::GET_MIN_OFFSET).with("topic", topic).with("queueId", queue);
         let answer = self.call(address, CALL, request).await?;
         read_number_field(address, CALL, &answer, "offset")
     }
@@ -210,7 +213,7 @@ impl Admin {
         queue: u32,
     ) -> Result<Option<u64>, AdminError> {
         const CALL: &str = "for the offset of a group";
-        let request = Command::request(request::QUERY_CONSUMER_OFFSET)
+        let request = RemotingCommand::request(request::QUERY_CONSUMER_OFFSET)
             .with("consumerGroup", group)
             .with("topic", topic)
             .with("queueId", queue)
@@ -232,7 +235,7 @@ impl Admin {
         queue: u32,
         offset: u64,
     ) -> Result<(), AdminError> {
-        let request = Command::request(request::UPDATE_CONSUMER_OFFSET)
+        let request = RemotingCommand::request(request::UPDATE_CONSUMER_OFFSET)
             .with("consumerGroup", group)
             .with("topic", topic)
             .with("queueId", queue)

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use seeded_fuzz::{Source, run};
 use serde_json::Value;
 
-use super::command::Command;
+use super::command::RemotingCommand;
 use super::fastjson;
 use super::stored::StoredMessage;
 use super::stored::tests::Written;
 
-fn command(source: &mut Source) -> Command {
+fn command(source: &mut Source) -> RemotingCommand {
     let text = |source: &mut Source| source.text(5, &["offset", "topic", "\"", "{", "\u{1}"]);
-    Command {
+    RemotingCommand {
         code: i32::try_from(source.below(400)).expect("small"),
         opaque: i32::try_from(source.below(3)).expect("small"),
         flag: i32::try_from(source.below(4)).expect("small"),
@@ -30,10 +30,10 @@ fn remoting_frames() {
         let frame = command.encode();
         let length = frame.first_chunk::<4>().map(|bytes| u32::from_be_bytes(*bytes));
         assert_eq!(length.map(|length| length as usize), Some(frame.len() - 4));
-        assert_eq!(Command::decode(&frame.slice(4..)), Ok(command));
+        assert_eq!(RemotingCommand::decode(&frame.slice(4..)), Ok(command));
 
         let damaged = source.mutated(&frame[4..]);
-        if let Ok(other) = Command::decode(&damaged.clone().into()) {
+        if let Ok(other) = RemotingCommand::decode(&damaged.clone().into()) {
             assert!(other.body.len() + 4 <= damaged.len(), "the body is larger than its frame");
         }
     });

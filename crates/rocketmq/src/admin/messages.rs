@@ -4,8 +4,8 @@
 //! a transaction, and stays hidden until its producer commits. The broker asks for the result with *status checks*,
 //! and finally discards the message if it gets none.
 
-use super::command::Command;
-use super::connection::Connection;
+use super::command::RemotingCommand;
+use super::connection::AdminConnection;
 use super::stored::StoredMessage;
 use super::{Admin, AdminError, missing_as_none, read_number_field, rejection_error, request, response};
 
@@ -36,7 +36,7 @@ impl Admin {
         /// Marks a request that includes its subscription.
         const WITH_SUBSCRIPTION: u32 = 4;
 
-        let request = Command::request(request::PULL_MESSAGE)
+        let request = RemotingCommand::request(request::PULL_MESSAGE)
             .with("consumerGroup", group)
             .with("topic", topic)
             .with("queueId", queue)
@@ -91,12 +91,12 @@ impl Admin {
 
     async fn copies_over(
         &self,
-        connection: &mut Connection<'_>,
+        connection: &mut AdminConnection<'_>,
         topic: &str,
         message_id: &str,
     ) -> Result<Vec<StoredMessage>, AdminError> {
         const CALL: &str = "for the copies of a message";
-        let request = Command::request(request::QUERY_MESSAGE)
+        let request = RemotingCommand::request(request::QUERY_MESSAGE)
             .with("topic", topic)
             .with("key", message_id)
             .with("maxNum", "32")
@@ -120,7 +120,7 @@ impl Admin {
     /// Makes the broker at `address` restart the status checks of a discarded half message. `copy_id` is
     /// [`StoredMessage::copy_id`]. The discarded copy is not removed.
     pub async fn resume_checks(&self, address: &str, copy_id: &str) -> Result<(), AdminError> {
-        let request = Command::request(request::RESUME_CHECK_HALF_MESSAGE).with("msgId", copy_id);
+        let request = RemotingCommand::request(request::RESUME_CHECK_HALF_MESSAGE).with("msgId", copy_id);
         self.call(address, "to resume the checks of a half message", request).await.map(drop)
     }
 }
@@ -128,7 +128,7 @@ impl Admin {
 fn decode_messages(
     address: &str,
     call: &'static str,
-    answer: &Command,
+    answer: &RemotingCommand,
 ) -> Result<Vec<StoredMessage>, AdminError> {
     StoredMessage::decode_all(answer.body.clone()).map_err(|reason| AdminError::Malformed {
         address: address.to_owned(),

@@ -196,27 +196,27 @@ impl StoredMessage {
 
 fn decode(mut bytes: Bytes) -> Result<StoredMessage, String> {
     read(&mut bytes).map_err(|error| match error {
-        Malformed::Short => "the data is truncated".to_owned(),
-        Malformed::Value(reason) => reason,
+        MalformedMessage::Short => "the data is truncated".to_owned(),
+        MalformedMessage::Value(reason) => reason,
     })
 }
 
-enum Malformed {
+enum MalformedMessage {
     Short,
     Value(String),
 }
 
-impl From<bytes::TryGetError> for Malformed {
+impl From<bytes::TryGetError> for MalformedMessage {
     fn from(_: bytes::TryGetError) -> Self {
         Self::Short
     }
 }
 
-fn read(bytes: &mut Bytes) -> Result<StoredMessage, Malformed> {
+fn read(bytes: &mut Bytes) -> Result<StoredMessage, MalformedMessage> {
     let _total = bytes.try_get_u32()?;
     let magic = bytes.try_get_u32()?;
     if magic != MAGIC && magic != MAGIC_LONG_TOPIC {
-        return Err(Malformed::Value(format!("unknown magic number {magic:#x}")));
+        return Err(MalformedMessage::Value(format!("unknown magic number {magic:#x}")));
     }
 
     let _body_checksum = bytes.try_get_u32()?;
@@ -254,33 +254,35 @@ fn read(bytes: &mut Bytes) -> Result<StoredMessage, Malformed> {
     })
 }
 
-fn to_system_time(milliseconds: u64) -> Result<SystemTime, Malformed> {
+fn to_system_time(milliseconds: u64) -> Result<SystemTime, MalformedMessage> {
     SystemTime::UNIX_EPOCH
         .checked_add(Duration::from_millis(milliseconds))
-        .ok_or_else(|| Malformed::Value(format!("timestamp {milliseconds} is out of range")))
+        .ok_or_else(|| MalformedMessage::Value(format!("timestamp {milliseconds} is out of range")))
 }
 
-fn take_host(bytes: &mut Bytes, v6: bool) -> Result<SocketAddr, Malformed> {
+fn take_host(bytes: &mut Bytes, v6: bool) -> Result<SocketAddr, MalformedMessage> {
     let address: IpAddr = if v6 {
         Ipv6Addr::from(bytes.try_get_u128()?).into()
     } else {
         Ipv4Addr::from(bytes.try_get_u32()?).into()
     };
     let port = bytes.try_get_u32()?;
-    let port = u16::try_from(port).map_err(|_| Malformed::Value(format!("port {port} is out of range")))?;
+    let port =
+        u16::try_from(port).map_err(|_| MalformedMessage::Value(format!("port {port} is out of range")))?;
     Ok(SocketAddr::new(address, port))
 }
 
-fn take_bytes(bytes: &mut Bytes, length: u32) -> Result<Bytes, Malformed> {
-    let length = usize::try_from(length).map_err(|_| Malformed::Short)?;
+fn take_bytes(bytes: &mut Bytes, length: u32) -> Result<Bytes, MalformedMessage> {
+    let length = usize::try_from(length).map_err(|_| MalformedMessage::Short)?;
     if length > bytes.len() {
-        return Err(Malformed::Short);
+        return Err(MalformedMessage::Short);
     }
     Ok(bytes.split_to(length))
 }
 
-fn to_text(bytes: Bytes, what: &str) -> Result<String, Malformed> {
-    String::from_utf8(bytes.into()).map_err(|_| Malformed::Value(format!("invalid UTF-8 in the {what}")))
+fn to_text(bytes: Bytes, what: &str) -> Result<String, MalformedMessage> {
+    String::from_utf8(bytes.into())
+        .map_err(|_| MalformedMessage::Value(format!("invalid UTF-8 in the {what}")))
 }
 
 /// Byte 1 terminates a name and byte 2 a value. The last terminator is optional.

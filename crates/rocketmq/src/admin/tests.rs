@@ -29,7 +29,7 @@ fn refusal(code: i32, remark: &'static str) -> Turn {
 }
 
 /// Starts a server that accepts one connection per turn. Its task returns the requests that it received.
-async fn peer(turns: Vec<Turn>) -> (Admin, JoinHandle<Vec<Command>>) {
+async fn peer(turns: Vec<Turn>) -> (Admin, JoinHandle<Vec<RemotingCommand>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let task = tokio::spawn(async move {
@@ -46,7 +46,7 @@ async fn peer(turns: Vec<Turn>) -> (Admin, JoinHandle<Vec<Command>>) {
                         .iter()
                         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
                         .collect();
-                    let answer = Command {
+                    let answer = RemotingCommand {
                         code,
                         opaque,
                         flag: 1,
@@ -67,11 +67,11 @@ async fn peer(turns: Vec<Turn>) -> (Admin, JoinHandle<Vec<Command>>) {
     (Admin::new(options), task)
 }
 
-async fn read_command(stream: &mut TcpStream) -> Command {
+async fn read_command(stream: &mut TcpStream) -> RemotingCommand {
     let length = usize::try_from(stream.read_u32().await.unwrap()).unwrap();
     let mut frame = vec![0; length];
     stream.read_exact(&mut frame).await.unwrap();
-    Command::decode(&frame.into()).unwrap()
+    RemotingCommand::decode(&frame.into()).unwrap()
 }
 
 fn server(admin: &Admin) -> String {
@@ -297,7 +297,7 @@ async fn many_messages_are_asked_for_over_one_connection_until_it_breaks() {
     let address = listener.local_addr().unwrap().to_string();
     let answer = |code, body: Vec<u8>| {
         let fields = BTreeMap::new();
-        Command { code, opaque: 1, flag: 1, remark: None, fields, body: body.into() }.encode()
+        RemotingCommand { code, opaque: 1, flag: 1, remark: None, fields, body: body.into() }.encode()
     };
     let properties: &[_] = &[("UNIQ_KEY", "01")];
     let copy = Written { topic: "t", properties, body: b"x", flags: 0, queue_offset: 0 }.bytes();
@@ -331,14 +331,14 @@ async fn the_signature_covers_all_fields_in_the_order_of_their_names_and_the_bod
 
     let request = &asked.await.unwrap()[0];
     let signature = request.fields.get("Signature").unwrap();
-    let unsigned = Command { fields: BTreeMap::new(), ..request.clone() };
+    let unsigned = RemotingCommand { fields: BTreeMap::new(), ..request.clone() };
     let wanted = unsigned.signed(&admin.options().credentials.clone().unwrap());
     assert_eq!(Some(signature), wanted.fields.get("Signature"));
     assert_eq!(request.fields.get("AccessKey").map(String::as_str), Some("key"));
     assert!(!format!("{admin:?}").contains("Jefe"));
 
     // The input of RFC 2202 test case 2, split across two fields and the body.
-    let spread = Command::request(1).with("B", "o ya want ").with_body(&b"for nothing?"[..]);
+    let spread = RemotingCommand::request(1).with("B", "o ya want ").with_body(&b"for nothing?"[..]);
     let signed =
         spread.signed(&Credentials { access_key: "what d".to_owned(), secret_key: "Jefe".to_owned() });
     assert_eq!(signed.fields.get("Signature").map(String::as_str), Some("7/zfauXrL6LSdBbV8YTfnCWafHk="));
@@ -390,9 +390,11 @@ async fn a_silent_peer_costs_the_deadline_and_the_next_name_server_is_asked() {
 
 #[tokio::test]
 async fn requests_of_the_server_are_not_taken_for_the_answer() {
-    let request_of_server = Command::request(40).encode();
-    let other_answer = Command { opaque: 99, flag: 1, code: 1, ..Command::request(0) }.encode();
-    let answer = Command { flag: 1, code: 0, ..Command::request(0) }.with("offset", 5_u64).encode();
+    let request_of_server = RemotingCommand::request(40).encode();
+    let other_answer =
+        RemotingCommand { opaque: 99, flag: 1, code: 1, ..RemotingCommand::request(0) }.encode();
+    let answer =
+        RemotingCommand { flag: 1, code: 0, ..RemotingCommand::request(0) }.with("offset", 5_u64).encode();
     let frames = [&request_of_server[..], &other_answer, &answer].concat();
     let (admin, _) = peer(vec![Turn::Raw(frames)]).await;
 
@@ -414,7 +416,7 @@ async fn a_lookup_is_repeated_after_a_lost_connection_unless_it_moves_an_offset(
     let (reader, _) = peer(vec![Turn::Close, json(r#"{"brokerAddrTable":{}}"#)]).await;
     let (writer, _) = peer(vec![Turn::Close, json("{}")]).await;
     let [reader, writer] = [reader, writer].map(crate::internal::for_lookups);
-    let update = Command::request(request::UPDATE_CONSUMER_OFFSET);
+    let update = RemotingCommand::request(request::UPDATE_CONSUMER_OFFSET);
 
     assert_eq!(reader.brokers().await.unwrap(), []);
     let error = writer.call(&server(&writer), "to move an offset", update).await.unwrap_err();

@@ -7,7 +7,7 @@ use seeded_fuzz::run;
 use super::route::PublishRoute;
 use super::send::{EncodedMessage, Queue, SendResponse, request};
 use crate::Message;
-use crate::admin::command::Command;
+use crate::admin::command::RemotingCommand;
 use crate::admin::connection::read_command;
 use crate::admin::fastjson;
 
@@ -25,7 +25,7 @@ fn classic_responses() {
     run("classic_responses", |source| {
         let remark = Some(source.text(5, &["busy", "\n", "\""]));
         let code = i32::try_from(source.below(20)).expect("small");
-        let response = Command { flag: 1, remark, ..Command::request(code) }
+        let response = RemotingCommand { flag: 1, remark, ..RemotingCommand::request(code) }
             .with("queueOffset", source.number().to_string());
         let frame = response.encode();
         let stream = frame.repeat(3);

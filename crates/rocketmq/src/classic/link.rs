@@ -3,7 +3,7 @@
 //! The broker executes the requests of a connection in any order. A caller that needs order waits for each response.
 //!
 //! A publisher that uses RocketMQ's classic protocol has a [`Link`] to each broker. The link queues requests for a
-//! background task, the `Driver`, which gives each an id (`opaque`) and matches the responses by it.
+//! background task, the `LinkDriver`, which gives each an id (`opaque`) and matches the responses by it.
 //!
 //! The state goes from `Starting` to `Open` or `Down`, and then alternates between those two. No request is
 //! repeated after a failure: a written one ends as [`LinkError::Lost`], and an unwritten one as
@@ -20,8 +20,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::send::{self, EncodedMessage, Queue, SendResponse};
-use crate::admin::command::Command;
-use crate::admin::connection::{Stream, read_command};
+use crate::admin::command::RemotingCommand;
+use crate::admin::connection::{RemotingStream, read_command};
 use crate::admin::{Admin, AdminError};
 
 // A request code and two response codes of the protocol.
@@ -57,10 +57,10 @@ pub enum LinkError {
     TimedOut,
 }
 
-type Responder = oneshot::Sender<Result<Command, LinkError>>;
-type Requests = mpsc::Sender<(Command, Responder)>;
+type Responder = oneshot::Sender<Result<RemotingCommand, LinkError>>;
+type RequestSender = mpsc::Sender<(RemotingCommand, Responder)>;
 /// The channel of the current connection, or why there is none. `None` until the first attempt has ended.
-type Current = Option<Result<Requests, String>>;
+type Current = Option<Result<RequestSender, String>>;
 
 /// Clones share the connection, which closes with the last of them.
 #[derive(Clone, Debug)]
@@ -75,7 +75,7 @@ impl Link {
     pub fn start(admin: Admin, address: String, needs_timer: bool, changed: Arc<Notify>) -> Self {
         let (sender, current) = watch::channel(None);
         let mut task = JoinSet::new();
-        task.spawn(Driver { admin, address, needs_timer, current: sender, changed }.run());
+        task.spawn(LinkDriver { admin, address, needs_timer, current: sender, changed }.run());
         Self { current, _task: Arc::new(task) }
     }
 
@@ -120,7 +120,7 @@ impl Unanswered {
     }
 }
 
-struct Driver {
+struct LinkDriver {
     admin: Admin,
     address: String,
     needs_timer: bool,
@@ -128,7 +128,7 @@ struct Driver {
     changed: Arc<Notify>,
 }
 
-impl Driver {
+impl LinkDriver {
     async fn run(self) {
         loop {
             let unanswered = Unanswered::default();
@@ -141,7 +141,7 @@ impl Driver {
         }
     }
 
-    fn announce(&self, current: Result<Requests, String>) {
+    fn announce(&self, current: Result<RequestSender, String>) {
         self.current.send_replace(Some(current));
         self.changed.notify_one();
     }
@@ -159,7 +159,7 @@ impl Driver {
         }
     }
 
-    async fn connect(&self) -> Result<Box<dyn Stream>, String> {
+    async fn connect(&self) -> Result<Box<dyn RemotingStream>, String> {
         let opened = self.admin.open_with(&self.address, "to accept a producer", heartbeat()).await;
         let stream = opened.map_err(|error| error.to_string())?;
         if self.needs_timer {
@@ -213,7 +213,7 @@ impl Driver {
     async fn write(
         &self,
         mut writer: impl AsyncWrite + Unpin,
-        mut requests: mpsc::Receiver<(Command, Responder)>,
+        mut requests: mpsc::Receiver<(RemotingCommand, Responder)>,
         unanswered: &Unanswered,
     ) -> Result<Infallible, String> {
         let lost = |error: std::io::Error| format!("lost the connection to {} ({error})", self.address);
@@ -232,7 +232,10 @@ impl Driver {
                 Ok(None) => return Err("the link is closed".to_owned()),
                 Err(_) => heartbeat(),
             };
-            writer.write_all(&self.admin.sign(Command { opaque, ..request }).encode()).await.map_err(lost)?;
+            writer
+                .write_all(&self.admin.sign(RemotingCommand { opaque, ..request }).encode())
+                .await
+                .map_err(lost)?;
             writer.flush().await.map_err(lost)?;
         }
     }
@@ -252,7 +255,7 @@ pub async fn accepts_login(admin: &Admin, address: &str) -> Result<bool, AdminEr
 
 /// Returns the request that tests the credentials and keeps a connection alive. It joins no producer group, so the
 /// broker never asks this client for the result of a transaction.
-fn heartbeat() -> Command {
-    Command::request(HEART_BEAT)
+fn heartbeat() -> RemotingCommand {
+    RemotingCommand::request(HEART_BEAT)
         .with_body(r#"{"clientID":"consign","producerDataSet":[],"consumerDataSet":[]}"#)
 }

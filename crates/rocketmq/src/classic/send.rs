@@ -6,7 +6,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::admin::command::Command;
+use crate::admin::command::RemotingCommand;
 use crate::identity::since_1970;
 use crate::message::{Kind, Message, since_epoch};
 
@@ -99,7 +99,7 @@ impl EncodedMessage {
 }
 
 /// Builds the request. The protocol abbreviates the names of its header fields to single letters.
-pub(super) fn request(queue: &Queue, messages: &[&EncodedMessage]) -> Command {
+pub(super) fn request(queue: &Queue, messages: &[&EncodedMessage]) -> RemotingCommand {
     let (properties, body) = if let [message] = messages {
         (message.properties.clone(), message.body.clone())
     } else {
@@ -111,7 +111,7 @@ pub(super) fn request(queue: &Queue, messages: &[&EncodedMessage]) -> Command {
         (format!("WAIT{NAME_END}true{VALUE_END}"), batch.freeze())
     };
 
-    Command::request(SEND_MESSAGE_V2)
+    RemotingCommand::request(SEND_MESSAGE_V2)
         .with("a", PRODUCER_GROUP)
         .with("b", queue.topic.as_str())
         // The broker creates a missing topic from this template, so naming the topic itself prevents that.
@@ -142,7 +142,7 @@ pub struct SendResponse {
 }
 
 impl SendResponse {
-    pub(super) fn new(response: &Command) -> Self {
+    pub(super) fn new(response: &RemotingCommand) -> Self {
         Self {
             code: response.code,
             remark: response.summary().to_owned(),

@@ -14,15 +14,15 @@ use crate::body;
 use crate::generated::messages::{self, Resource};
 use crate::message::date;
 use crate::options::Address;
-use crate::route::Broker;
-use crate::transport::Link;
+use crate::route::RoutedBroker;
+use crate::transport::ProxyLink;
 
 /// The receipt handle of one delivery, valid until its invisible duration ends. Calls such as `ack` consume
 /// the handle and return it if they fail.
 #[derive(Debug)]
 #[must_use = "a delivery that is not settled comes again"]
 pub struct Handle {
-    pub(super) origin: Arc<Origin>,
+    pub(super) origin: Arc<DeliveryOrigin>,
     pub(super) message_id: String,
     pub(super) receipt: String,
     /// When the handle was received. The broker issued it no later than this.
@@ -31,7 +31,7 @@ pub struct Handle {
 
 /// Where a delivery came from, and so where the calls that settle it must go.
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(super) struct Origin {
+pub(super) struct DeliveryOrigin {
     pub(super) topic: Resource,
     /// The broker's proxies, starting with the one that made the delivery.
     pub(super) addresses: Vec<Address>,
@@ -86,7 +86,7 @@ pub struct Received {
 }
 
 impl Received {
-    pub(super) fn new(message: messages::Message, link: &Link, broker: &Broker) -> Self {
+    pub(super) fn new(message: messages::Message, link: &ProxyLink, broker: &RoutedBroker) -> Self {
         let messages::Message { topic, user_properties, system_properties, body } = message;
         let topic = topic.unwrap_or_default();
         let system = system_properties.unwrap_or_default();
@@ -95,7 +95,7 @@ impl Received {
         let others = broker.addresses.iter().filter(|address| *address != link.address());
         let addresses = std::iter::once(link.address()).chain(others).cloned().collect();
         let handle = Handle {
-            origin: Arc::new(Origin { topic: topic.clone(), addresses }),
+            origin: Arc::new(DeliveryOrigin { topic: topic.clone(), addresses }),
             message_id: system.message_id.clone(),
             receipt: system.receipt_handle.unwrap_or_default(),
             received_at: Instant::now(),

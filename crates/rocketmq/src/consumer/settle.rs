@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-use super::received::Origin;
+use super::received::DeliveryOrigin;
 use super::{Consumer, Handle};
 use crate::error::CallError;
 use crate::generated::messages::{
@@ -45,7 +45,7 @@ impl Consumer {
     /// order. Acknowledgements are not durable: a broker may redeliver after a crash.
     pub async fn ack_many(&self, handles: Vec<Handle>, deadline: Instant) -> Vec<Result<(), HandleKept>> {
         let mut results: Vec<Option<Result<(), CallError>>> = handles.iter().map(|_| None).collect();
-        let mut batches: HashMap<&Origin, Vec<usize>> = HashMap::new();
+        let mut batches: HashMap<&DeliveryOrigin, Vec<usize>> = HashMap::new();
         for (index, handle) in handles.iter().enumerate() {
             batches.entry(&*handle.origin).or_default().push(index);
         }

@@ -20,12 +20,12 @@ use crate::generated::messages::{
     EndTransactionRequest, Message as WireMessage, Resource, TransactionResolution, TransactionSource,
 };
 use crate::identity::resource;
-use crate::message::{Kind, Message, Stage, date};
+use crate::message::{Kind, Message, MessageForm, date};
 use crate::options::Address;
 use crate::readiness::Readiness;
 use crate::session::Recovered;
 use crate::status::check;
-use crate::transport::Link;
+use crate::transport::ProxyLink;
 
 /// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ pub struct Half {
     transaction_id: String,
     topic: Resource,
     trace_context: String,
-    link: Arc<Link>,
+    link: Arc<ProxyLink>,
 }
 
 impl Half {
@@ -109,7 +109,7 @@ impl Producer {
         let trace_context = message.trace_context.clone().unwrap_or_default();
         let topic = resource(&message.topic);
         let message_id = message.message_id.clone();
-        let (mut entry, link) = self.send_one(message, Stage::Half, deadline).await?;
+        let (mut entry, link) = self.send_one(message, MessageForm::Half, deadline).await?;
         let status = check(entry.status.as_ref());
         // The "stored but not durable" statuses carry no transaction id. The broker uses the message id for
         // it (`SendMessageProcessor` in apache/rocketmq).
@@ -154,7 +154,11 @@ impl Producer {
     }
 }
 
-async fn end(link: &Link, request: EndTransactionRequest, deadline: Instant) -> Result<EndSent, CallError> {
+async fn end(
+    link: &ProxyLink,
+    request: EndTransactionRequest,
+    deadline: Instant,
+) -> Result<EndSent, CallError> {
     check(link.call(request, deadline).await?.status.as_ref())?;
     Ok(EndSent { _private: () })
 }
@@ -206,7 +210,7 @@ pub struct Orphan {
     pub endpoint: Address,
     resource: Resource,
     trace_context: String,
-    link: Arc<Link>,
+    link: Arc<ProxyLink>,
 }
 
 impl Orphan {

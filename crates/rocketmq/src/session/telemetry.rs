@@ -12,17 +12,17 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout_at};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use super::Shared;
+use super::SharedSession;
 use crate::error::CallError;
 use crate::generated::messages::telemetry_command::Command;
 use crate::generated::messages::{
     HeartbeatRequest, RecoverOrphanedTransactionCommand, RetryPolicy, Settings, TelemetryCommand,
 };
 use crate::group_settings::GroupSettings;
-use crate::identity::Identity;
+use crate::identity::ClientIdentity;
 use crate::message::duration;
 use crate::status::check;
-use crate::transport::Link;
+use crate::transport::ProxyLink;
 
 /// The heartbeat interval. Proxies drop a client after two minutes without a heartbeat.
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(10);
@@ -37,18 +37,18 @@ const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
 /// A transaction status check and the proxy that sent it.
 pub(crate) struct Recovered {
     pub(crate) command: RecoverOrphanedTransactionCommand,
-    pub(crate) link: Arc<Link>,
+    pub(crate) link: Arc<ProxyLink>,
 }
 
 /// Keeps the client registered with one proxy until the future is dropped.
-pub(super) async fn keep_registered(shared: Arc<Shared>, link: Arc<Link>) {
+pub(super) async fn keep_registered(shared: Arc<SharedSession>, link: Arc<ProxyLink>) {
     // Notified each time the proxy accepts the settings, which triggers a heartbeat at once.
     let registered = Notify::new();
     tokio::join!(keep_stream(&shared, &link, &registered), send_heartbeats(&shared, &link, &registered));
 }
 
 /// Reopens the telemetry stream whenever it ends (apache/rocketmq-clients#903).
-async fn keep_stream(shared: &Shared, link: &Arc<Link>, registered: &Notify) {
+async fn keep_stream(shared: &SharedSession, link: &Arc<ProxyLink>, registered: &Notify) {
     let mut pause = BACKOFF;
     loop {
         let opened = Instant::now();
@@ -69,7 +69,11 @@ async fn keep_stream(shared: &Shared, link: &Arc<Link>, registered: &Notify) {
 
 /// Opens the stream, sends the client's settings and waits for the proxy to accept them. Then handles the
 /// proxy's commands, and resends the settings when needed. Returns `Ok` if the proxy ends the stream.
-async fn run_stream(shared: &Shared, link: &Arc<Link>, registered: &Notify) -> Result<(), CallError> {
+async fn run_stream(
+    shared: &SharedSession,
+    link: &Arc<ProxyLink>,
+    registered: &Notify,
+) -> Result<(), CallError> {
     let deadline = Instant::now() + shared.options.connection_timeout + shared.options.request_timeout;
     let (commands, outgoing) = mpsc::channel(4);
     // The server sends its response headers only after the first command.
@@ -109,7 +113,11 @@ async fn next(incoming: &mut Streaming<TelemetryCommand>) -> Result<Option<Telem
 }
 
 /// Handles a command from the proxy. Never blocks, so that the stream and heartbeats keep running.
-fn handle_command(shared: &Shared, link: &Arc<Link>, command: TelemetryCommand) -> Result<(), CallError> {
+fn handle_command(
+    shared: &SharedSession,
+    link: &Arc<ProxyLink>,
+    command: TelemetryCommand,
+) -> Result<(), CallError> {
     if command.status.is_some() {
         check(command.status.as_ref())?;
     }
@@ -135,7 +143,7 @@ fn handle_command(shared: &Shared, link: &Arc<Link>, command: TelemetryCommand) 
     Ok(())
 }
 
-async fn send_heartbeats(shared: &Shared, link: &Link, registered: &Notify) {
+async fn send_heartbeats(shared: &SharedSession, link: &ProxyLink, registered: &Notify) {
     let mut ticks = interval(HEARTBEAT_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // The proxy cannot attribute a heartbeat until it has the client's settings.
@@ -163,7 +171,7 @@ async fn send_heartbeats(shared: &Shared, link: &Link, registered: &Notify) {
     }
 }
 
-fn settings_command(shared: &Shared) -> TelemetryCommand {
+fn settings_command(shared: &SharedSession) -> TelemetryCommand {
     let settings = Settings {
         client_type: Some(shared.role.client_type.into()),
         access_point: Some(shared.access_point()),
@@ -176,7 +184,7 @@ fn settings_command(shared: &Shared) -> TelemetryCommand {
             .then_some(RetryPolicy { max_attempts: 1, strategy: None }),
         request_timeout: Some(duration(shared.options.request_timeout)),
         pub_sub: Some(shared.role.pub_sub.clone()),
-        user_agent: Some(Identity::user_agent()),
+        user_agent: Some(ClientIdentity::user_agent()),
         ..Settings::default()
     };
     TelemetryCommand { status: None, command: Some(Command::Settings(settings)) }

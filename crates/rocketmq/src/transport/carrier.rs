@@ -1,7 +1,7 @@
 //! Runs one gRPC call on an established connection and tracks whether its request was sent.
 //!
-//! tonic's errors do not say that. So `Link` gives each call its own [`Carrier`], and reads the [`Departure`] after
-//! a failure. A request counts as sent from the moment hyper gets it, unless the error proves otherwise.
+//! tonic's errors do not say that. So `ProxyLink` gives each call its own [`Carrier`], and reads the [`Departure`]
+//! after a failure. A request counts as sent from the moment hyper gets it, unless the error proves otherwise.
 
 use std::error::Error;
 use std::pin::Pin;

@@ -21,32 +21,32 @@ use super::stub::{Stub, Unary};
 use crate::code::Code;
 use crate::error::CallError;
 use crate::generated::messages::{ReceiveMessageRequest, ReceiveMessageResponse, TelemetryCommand};
-use crate::identity::Identity;
+use crate::identity::ClientIdentity;
 use crate::options::Address;
 
 /// How long a connection failure is cached, so that calls fail fast instead of queueing.
 const FAILURE_TTL: Duration = Duration::from_millis(250);
 
-pub(crate) struct Link {
+pub(crate) struct ProxyLink {
     address: Address,
     /// The address as the base URI of requests.
     origin: Uri,
     dialer: Dialer,
-    identity: Arc<Identity>,
-    state: Mutex<State>,
+    identity: Arc<ClientIdentity>,
+    state: Mutex<ProxyLinkState>,
     settings_wanted: Notify,
 }
 
 #[derive(Default)]
-struct State {
+struct ProxyLinkState {
     /// The HTTP/2 connection, which all calls share.
     sender: Option<SendRequest<Body>>,
     /// The time and reason of the last failure to connect.
     failure: Option<(Instant, String)>,
 }
 
-impl Link {
-    pub(crate) fn new(address: Address, dialer: Dialer, identity: Arc<Identity>) -> Self {
+impl ProxyLink {
+    pub(crate) fn new(address: Address, dialer: Dialer, identity: Arc<ClientIdentity>) -> Self {
         let scheme = if dialer.is_secure() { "https" } else { "http" };
         let origin = Uri::builder().scheme(scheme).authority(address.to_string()).path_and_query("/").build();
         // An invalid address fails to connect, so this placeholder is never used.

@@ -15,13 +15,13 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use super::Unsettled;
-use crate::command::{Call, ChannelLease, Command, Sink};
+use crate::command::{ChannelLease, ConnectionCommand, MethodCall, Sink};
 use crate::error::CloseReason;
 use crate::frame::{Frame, FrameKind, decode};
-use crate::method::{self, Content, MethodId, Origin};
+use crate::method::{self, DeliveryArguments, MethodId, RawContent};
 use crate::request::{self, FRAME_END, FRAME_HEADER, bare_method, method_frame};
-use crate::session::{Session, Settings};
-use crate::wire::{Reader, put_short};
+use crate::session::{AmqpSession, SessionSettings};
+use crate::wire::{WireReader, put_short};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
@@ -83,7 +83,7 @@ impl Peer {
 
     fn read(&mut self, frame: &Frame) {
         let id = MethodId { class: number(&frame.payload[0..2]), method: number(&frame.payload[2..4]) };
-        let mut arguments = Reader::new(&frame.payload[4..]);
+        let mut arguments = WireReader::new(&frame.payload[4..]);
         match id {
             method::BASIC_ACK => {
                 let tag = arguments.u64().unwrap();
@@ -110,15 +110,15 @@ fn number(bytes: &[u8]) -> u16 {
 }
 
 struct World {
-    session: Session,
+    session: AmqpSession,
     /// Keeps the command channel open, so that the session can create leases.
-    _commands: mpsc::UnboundedSender<Command>,
+    _commands: mpsc::UnboundedSender<ConnectionCommand>,
     _closed: watch::Receiver<Option<CloseReason>>,
     now: Instant,
     wire: BytesMut,
     peer: Peer,
     lease: ChannelLease,
-    deliveries: mpsc::UnboundedReceiver<(Origin, Content)>,
+    deliveries: mpsc::UnboundedReceiver<(DeliveryArguments, RawContent)>,
     last_tag: u64,
     held: Vec<u64>,
     asked: BTreeMap<u64, Fate>,
@@ -130,9 +130,10 @@ impl World {
         let now = Instant::now();
         // With `channel_max` 1, every new channel reuses the same number.
         let settings =
-            Settings { incarnation: 1, frame_max: 4096, channel_max: 1, heartbeat: Duration::ZERO };
+            SessionSettings { incarnation: 1, frame_max: 4096, channel_max: 1, heartbeat: Duration::ZERO };
         let (close, closed) = watch::channel(None);
-        let mut session = Session::new(settings, commands.downgrade(), watch::channel(None).0, close, now);
+        let mut session =
+            AmqpSession::new(settings, commands.downgrade(), watch::channel(None).0, close, now);
         let (lease, deliveries) = consume(&mut session, now);
         Self {
             session,
@@ -192,12 +193,12 @@ impl World {
             }
             Step::RequeueAll => {
                 self.asked.extend(self.held.drain(..).map(|tag| (tag, Fate::Nacked { requeue: true })));
-                self.session.on_command(Command::RequeueAll { key: self.lease.key }, self.now);
+                self.session.on_command(ConnectionCommand::RequeueAll { key: self.lease.key }, self.now);
             }
             Step::Flush => self.flush(),
             Step::Write(most) => self.write(most),
             Step::CloseChannel => {
-                self.session.on_command(Command::CloseChannel { key: self.lease.key }, self.now);
+                self.session.on_command(ConnectionCommand::CloseChannel { key: self.lease.key }, self.now);
                 self.flush();
                 assert_eq!(self.peer.settled, self.asked, "all settlements must precede the close");
                 self.frame(bare_method(1, method::CHANNEL_CLOSE_OK));
@@ -228,10 +229,10 @@ impl World {
         let key = self.lease.key;
         let give_back = |id, requeue| {
             let frame = request::give_back(1, id, tag, requeue);
-            Command::Nack { key, tags: tag..=tag, frame }
+            ConnectionCommand::Nack { key, tags: tag..=tag, frame }
         };
         let command = match fate {
-            Fate::Acked => Command::Ack { key, tag },
+            Fate::Acked => ConnectionCommand::Ack { key, tag },
             Fate::Nacked { requeue } => give_back(method::BASIC_NACK, requeue),
             Fate::Rejected { requeue } => give_back(method::BASIC_REJECT, requeue),
         };
@@ -253,7 +254,7 @@ impl World {
             self.deliver();
         }
         for tag in late {
-            self.session.on_command(Command::Ack { key: old.key, tag }, self.now);
+            self.session.on_command(ConnectionCommand::Ack { key: old.key, tag }, self.now);
         }
     }
 
@@ -266,24 +267,24 @@ impl World {
 }
 
 fn consume(
-    session: &mut Session,
+    session: &mut AmqpSession,
     now: Instant,
-) -> (ChannelLease, mpsc::UnboundedReceiver<(Origin, Content)>) {
+) -> (ChannelLease, mpsc::UnboundedReceiver<(DeliveryArguments, RawContent)>) {
     let (reply, mut opened) = oneshot::channel();
-    session.on_command(Command::OpenChannel { reply }, now);
+    session.on_command(ConnectionCommand::OpenChannel { reply }, now);
     let lease = opened.try_recv().unwrap().unwrap().lease;
     assert_eq!(lease.key.number, 1);
     let (sender, deliveries) = mpsc::unbounded_channel();
     let sink = Sink { deliveries: sender, prefetch: u16::MAX, bytes_max: usize::MAX, end: Arc::default() };
     let (reply, _) = oneshot::channel();
-    let call = Call {
+    let call = MethodCall {
         key: lease.key,
         frame: bare_method(1, method::BASIC_CONSUME),
         expects: &[method::BASIC_CONSUME_OK],
         sink: Some(sink),
         reply,
     };
-    session.on_command(Command::Call(call), now);
+    session.on_command(ConnectionCommand::Call(call), now);
     let answers = [
         request::fixed_method(1, method::CHANNEL_OPEN_OK, &[0; 4]),
         method_frame(1, method::BASIC_CONSUME_OK, |buffer| put_short(buffer, "tag", "c")).unwrap(),

@@ -12,8 +12,8 @@ use std::time::Duration;
 use aws_sdk_sns::types::Subscription;
 use tokio::time::Instant;
 
-use crate::aws::connection::Client;
-use crate::aws::failure::{Failure, Kind};
+use crate::aws::connection::AwsClient;
+use crate::aws::failure::{AwsFailure, AwsFailureKind};
 use crate::aws::{AwsBroker, Service};
 
 /// How long a topic is trusted to have a subscription. SNS confirms and drops a message that has none.
@@ -23,21 +23,21 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Route keys can come from rows, so the cache is emptied at this size.
 const NAMES_MAX: usize = 10_000;
 
-type Found = Result<Arc<str>, Failure>;
+type AddressResult = Result<Arc<str>, AwsFailure>;
 /// The last lookup of a name, and when it ended. The lock lets concurrent publishes share one request.
-type Slot = Arc<tokio::sync::Mutex<Option<(Found, Instant)>>>;
+type AddressSlot = Arc<tokio::sync::Mutex<Option<(AddressResult, Instant)>>>;
 
 #[derive(Debug)]
 pub struct Addresses {
-    client: Client,
+    client: AwsClient,
     broker: AwsBroker,
-    slots: Mutex<HashMap<String, Slot>>,
+    slots: Mutex<HashMap<String, AddressSlot>>,
     /// By topic, the configured queues that its last lookup did not find, as a sentence.
     unsubscribed: Mutex<BTreeMap<String, String>>,
 }
 
 impl Addresses {
-    pub fn new(client: Client, broker: AwsBroker) -> Self {
+    pub fn new(client: AwsClient, broker: AwsBroker) -> Self {
         Self { client, broker, slots: Mutex::default(), unsubscribed: Mutex::default() }
     }
 
@@ -61,7 +61,7 @@ impl Addresses {
 
     /// Returns the queue's URL or the topic's ARN, from the cache if possible. A failed lookup is reused only by
     /// the calls that started before it ended.
-    pub async fn find(&self, name: &str) -> Found {
+    pub async fn find(&self, name: &str) -> AddressResult {
         let started = Instant::now();
         let slot = self.slot(name);
         let mut last = slot.lock().await;
@@ -79,7 +79,7 @@ impl Addresses {
 
     /// Looks up the address even if it is cached, without blocking [`Self::find`]. Only a success updates the
     /// cache.
-    pub async fn refresh(&self, name: &str) -> Found {
+    pub async fn refresh(&self, name: &str) -> AddressResult {
         let found = self.look_up(name).await;
         if let Ok(address) = &found
             && let Ok(mut last) = self.slot(name).try_lock()
@@ -89,7 +89,7 @@ impl Addresses {
         found
     }
 
-    fn slot(&self, name: &str) -> Slot {
+    fn slot(&self, name: &str) -> AddressSlot {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         if slots.len() >= NAMES_MAX {
             slots.clear();
@@ -101,7 +101,7 @@ impl Addresses {
         self.unsubscribed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn look_up(&self, name: &str) -> Found {
+    async fn look_up(&self, name: &str) -> AddressResult {
         match self.client.options.service {
             Service::Sqs => Ok(self.client.queue_url(name).await?.into()),
             Service::Sns => self.look_up_topic(name).await,
@@ -109,15 +109,15 @@ impl Addresses {
     }
 
     /// A missing queue does not stop publishing, because all other subscribers would then wait for it.
-    async fn look_up_topic(&self, topic: &str) -> Found {
+    async fn look_up_topic(&self, topic: &str) -> AddressResult {
         let is_complete = |found: &[Subscription]| {
             !found.is_empty() && self.broker.unsubscribed_queues(topic, found).is_empty()
         };
         let subscriptions = self.client.subscriptions(topic, is_complete).await?;
         self.record_unsubscribed(topic, &subscriptions);
         if subscriptions.is_empty() {
-            return Err(Failure::new(
-                Kind::Unsubscribed,
+            return Err(AwsFailure::new(
+                AwsFailureKind::Unsubscribed,
                 "the topic has no confirmed subscription, so SNS would drop the message: subscribe a queue",
             ));
         }

@@ -11,38 +11,38 @@ use aws_sdk_sqs::error::BuildError;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::aws::connection::{Client, request};
-use crate::aws::failure::{Failure, Kind};
+use crate::aws::connection::{AwsClient, request};
+use crate::aws::failure::{AwsFailure, AwsFailureKind};
 use crate::aws::message::{DATA_TYPE, Outgoing};
 use crate::aws::{BATCH_ENTRIES_MAX, Service};
 
-type Sent = Result<(), Failure>;
+type EntryResult = Result<(), AwsFailure>;
 
 #[derive(Debug)]
 pub struct Batches {
-    client: Client,
+    client: AwsClient,
     linger: Duration,
     bytes_max: usize,
     /// The batch that is being filled, for each queue URL or topic ARN.
-    open: Mutex<HashMap<Arc<str>, Batch>>,
+    open: Mutex<HashMap<Arc<str>, OpenBatch>>,
 }
 
 #[derive(Debug)]
-struct Batch {
-    entries: Vec<Entry>,
+struct OpenBatch {
+    entries: Vec<BatchEntry>,
     bytes: usize,
     due: Instant,
 }
 
 #[derive(Debug)]
-struct Entry {
+struct BatchEntry {
     message: Outgoing,
     deadline: Instant,
-    result: oneshot::Sender<Sent>,
+    result: oneshot::Sender<EntryResult>,
 }
 
 impl Batches {
-    pub fn new(client: Client, linger: Duration, bytes_max: usize) -> Self {
+    pub fn new(client: AwsClient, linger: Duration, bytes_max: usize) -> Self {
         Self { client, linger, bytes_max, open: Mutex::default() }
     }
 
@@ -52,7 +52,7 @@ impl Batches {
         address: &Arc<str>,
         message: Outgoing,
         deadline: Instant,
-    ) -> oneshot::Receiver<Sent> {
+    ) -> oneshot::Receiver<EntryResult> {
         let (result, receiver) = oneshot::channel();
         let size = message.size();
         let mut open = self.lock();
@@ -62,17 +62,17 @@ impl Batches {
         let batch = open.entry(Arc::clone(address)).or_insert_with(|| {
             let due = Instant::now() + self.linger;
             tokio::spawn(Arc::clone(self).close_at(Arc::clone(address), due));
-            Batch { entries: Vec::with_capacity(BATCH_ENTRIES_MAX), bytes: 0, due }
+            OpenBatch { entries: Vec::with_capacity(BATCH_ENTRIES_MAX), bytes: 0, due }
         });
         batch.bytes += size;
-        batch.entries.push(Entry { message, deadline, result });
+        batch.entries.push(BatchEntry { message, deadline, result });
         if batch.entries.len() == BATCH_ENTRIES_MAX {
             self.close(&mut open, address);
         }
         receiver
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<Arc<str>, Batch>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<Arc<str>, OpenBatch>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -85,17 +85,17 @@ impl Batches {
         }
     }
 
-    fn close(self: &Arc<Self>, open: &mut HashMap<Arc<str>, Batch>, address: &Arc<str>) {
+    fn close(self: &Arc<Self>, open: &mut HashMap<Arc<str>, OpenBatch>, address: &Arc<str>) {
         if let Some(batch) = open.remove(address) {
             self.spawn_send(Arc::clone(address), batch.entries);
         }
     }
 
-    fn spawn_send(self: &Arc<Self>, address: Arc<str>, entries: Vec<Entry>) {
+    fn spawn_send(self: &Arc<Self>, address: Arc<str>, entries: Vec<BatchEntry>) {
         tokio::spawn(Arc::clone(self).send(address, entries));
     }
 
-    async fn send(self: Arc<Self>, address: Arc<str>, mut entries: Vec<Entry>) {
+    async fn send(self: Arc<Self>, address: Arc<str>, mut entries: Vec<BatchEntry>) {
         // After its deadline, an event may belong to another relay.
         let now = Instant::now();
         entries.retain(|entry| entry.deadline > now && !entry.result.is_closed());
@@ -110,13 +110,13 @@ impl Batches {
         for (index, entry) in entries.into_iter().enumerate() {
             let result = match &response {
                 // One entry, or the sum of the sizes, can invalidate a whole request.
-                Err(failure) if failure.kind == Kind::Invalid && is_shared => {
+                Err(failure) if failure.kind == AwsFailureKind::Invalid && is_shared => {
                     self.spawn_send(Arc::clone(&address), vec![entry]);
                     continue;
                 }
                 Err(failure) => Err(failure.clone()),
                 Ok(results) => results.get(&index.to_string()).cloned().unwrap_or_else(|| {
-                    Err(Failure::new(Kind::Server, "the response does not mention the message"))
+                    Err(AwsFailure::new(AwsFailureKind::Server, "the response does not mention the message"))
                 }),
             };
             let _ = entry.result.send(result);
@@ -125,12 +125,12 @@ impl Batches {
 }
 
 /// The result of each entry, by its index in decimal. A response with status 200 can contain failures.
-type Results = HashMap<String, Sent>;
+type EntryResults = HashMap<String, EntryResult>;
 
 /// Builds the entries of a request. Each SDK crate has its own types, with the same fields.
 macro_rules! build_entries {
     ($entries:expr, $sdk:ident :: $entry:ident, $body:ident) => {{
-        let build = |(index, Entry { message, .. }): (usize, &Entry)| -> Result<_, BuildError> {
+        let build = |(index, BatchEntry { message, .. }): (usize, &BatchEntry)| -> Result<_, BuildError> {
             let mut entry = $sdk::types::$entry::builder()
                 .id(index.to_string())
                 .$body(&message.body)
@@ -149,25 +149,35 @@ macro_rules! build_entries {
 }
 
 impl Batches {
-    async fn send_to_queue(&self, url: &str, entries: &[Entry], limit: Duration) -> Result<Results, Failure> {
+    async fn send_to_queue(
+        &self,
+        url: &str,
+        entries: &[BatchEntry],
+        limit: Duration,
+    ) -> Result<EntryResults, AwsFailure> {
         let entries = build_entries!(entries, aws_sdk_sqs::SendMessageBatchRequestEntry, message_body);
         let batch = self.client.sqs.send_message_batch().queue_url(url).set_entries(Some(entries));
         let response = request(limit, batch.send()).await?;
         let stored = response.successful.into_iter().map(|entry| (entry.id, Ok(())));
         let failed = response.failed.into_iter().map(|entry| {
-            (entry.id, Err(Failure::of_code(&entry.code, entry.message.as_deref(), entry.sender_fault)))
+            (entry.id, Err(AwsFailure::of_code(&entry.code, entry.message.as_deref(), entry.sender_fault)))
         });
         Ok(stored.chain(failed).collect())
     }
 
-    async fn send_to_topic(&self, arn: &str, entries: &[Entry], limit: Duration) -> Result<Results, Failure> {
+    async fn send_to_topic(
+        &self,
+        arn: &str,
+        entries: &[BatchEntry],
+        limit: Duration,
+    ) -> Result<EntryResults, AwsFailure> {
         let entries = build_entries!(entries, aws_sdk_sns::PublishBatchRequestEntry, message);
         let batch =
             self.client.sns.publish_batch().topic_arn(arn).set_publish_batch_request_entries(Some(entries));
         let response = request(limit, batch.send()).await?;
         let stored = response.successful.into_iter().flatten().filter_map(|entry| Some((entry.id?, Ok(()))));
         let failed = response.failed.into_iter().flatten().map(|entry| {
-            (entry.id, Err(Failure::of_code(&entry.code, entry.message.as_deref(), entry.sender_fault)))
+            (entry.id, Err(AwsFailure::of_code(&entry.code, entry.message.as_deref(), entry.sender_fault)))
         });
         Ok(stored.chain(failed).collect())
     }

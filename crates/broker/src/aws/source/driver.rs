@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::SqsReceipt;
 use super::requests::{Failures, QueueClient};
-use crate::aws::failure::{Failure, Kind};
+use crate::aws::failure::{AwsFailure, AwsFailureKind};
 use crate::aws::{BATCH_ENTRIES_MAX, is_fifo, message};
 
 /// The most concurrent receives, which only a backlog reaches. An idle source has one.
@@ -67,7 +67,7 @@ pub struct Limits {
 }
 
 /// A message that was received and is not settled.
-struct Held {
+struct HeldMessage {
     handle: String,
     bytes: usize,
     hidden_until: Instant,
@@ -89,12 +89,12 @@ struct Update {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Action {
+enum UpdateAction {
     Delete,
     Hide,
 }
 
-/// The unsent updates of one [`Action`].
+/// The unsent updates of one [`UpdateAction`].
 #[derive(Default)]
 struct UpdateQueue {
     updates: VecDeque<Update>,
@@ -132,9 +132,17 @@ impl UpdateQueue {
     }
 }
 
-enum Response {
-    Received { requested_messages: usize, result: Result<Vec<aws_sdk_sqs::types::Message>, Failure> },
-    Updated { action: Action, updates: Vec<Update>, started: Instant, result: Result<Failures, Failure> },
+enum SqsResponse {
+    Received {
+        requested_messages: usize,
+        result: Result<Vec<aws_sdk_sqs::types::Message>, AwsFailure>,
+    },
+    Updated {
+        action: UpdateAction,
+        updates: Vec<Update>,
+        started: Instant,
+        result: Result<Failures, AwsFailure>,
+    },
 }
 
 pub struct Driver {
@@ -143,8 +151,8 @@ pub struct Driver {
     deliveries: mpsc::UnboundedSender<Delivery<SqsReceipt>>,
     commands: mpsc::UnboundedSender<Command>,
     failure: SourceFailure,
-    requests: JoinSet<Response>,
-    held: HashMap<u64, Held>,
+    requests: JoinSet<SqsResponse>,
+    held: HashMap<u64, HeldMessage>,
     held_bytes: usize,
     last_ticket: u64,
     /// The held tickets of each FIFO group, in order. Only the first one is delivered.
@@ -208,8 +216,8 @@ impl Driver {
             let is_stopped = self.deliveries.is_closed();
             self.deliver_retries(now, is_stopped);
             self.extend_visibility(now);
-            self.send_updates(Action::Delete, now);
-            self.send_updates(Action::Hide, now);
+            self.send_updates(UpdateAction::Delete, now);
+            self.send_updates(UpdateAction::Hide, now);
 
             if !is_stopped {
                 self.start_receives(now);
@@ -254,12 +262,12 @@ impl Driver {
         }
     }
 
-    fn handle_response(&mut self, response: Response) {
+    fn handle_response(&mut self, response: SqsResponse) {
         match response {
-            Response::Received { requested_messages, result } => {
+            SqsResponse::Received { requested_messages, result } => {
                 self.finish_receive(requested_messages, result);
             }
-            Response::Updated { action, updates, started, result } => {
+            SqsResponse::Updated { action, updates, started, result } => {
                 self.finish_updates(action, updates, started, &result);
             }
         }
@@ -293,7 +301,7 @@ impl Driver {
             self.receives.requested_messages += count;
             let client = Arc::clone(&self.client);
             self.requests.spawn(async move {
-                Response::Received { requested_messages: count, result: client.receive(count).await }
+                SqsResponse::Received { requested_messages: count, result: client.receive(count).await }
             });
         }
     }
@@ -301,7 +309,7 @@ impl Driver {
     fn finish_receive(
         &mut self,
         requested_messages: usize,
-        result: Result<Vec<aws_sdk_sqs::types::Message>, Failure>,
+        result: Result<Vec<aws_sdk_sqs::types::Message>, AwsFailure>,
     ) {
         let receives = &mut self.receives;
         receives.pending -= 1;
@@ -340,7 +348,7 @@ impl Driver {
         let ticket = self.last_ticket;
         let fifo_copy = group.clone().map(|group| (group, message.clone()));
         let hidden_until = Instant::now() + queue.visibility;
-        self.held.insert(ticket, Held { handle, bytes, hidden_until, is_extensible: true, fifo_copy });
+        self.held.insert(ticket, HeldMessage { handle, bytes, hidden_until, is_extensible: true, fifo_copy });
         let is_next = group.is_none_or(|group| {
             let tickets = self.groups.entry(group).or_default();
             tickets.push_back(ticket);
@@ -384,7 +392,8 @@ impl Driver {
             return;
         }
 
-        let Some(Held { handle, bytes, hidden_until, fifo_copy, .. }) = self.held.remove(&ticket) else {
+        let Some(HeldMessage { handle, bytes, hidden_until, fifo_copy, .. }) = self.held.remove(&ticket)
+        else {
             return;
         };
         self.held_bytes -= bytes;
@@ -445,14 +454,14 @@ impl Driver {
         }
     }
 
-    fn update_queue(&mut self, action: Action) -> &mut UpdateQueue {
+    fn update_queue(&mut self, action: UpdateAction) -> &mut UpdateQueue {
         match action {
-            Action::Delete => &mut self.deletions,
-            Action::Hide => &mut self.visibility_changes,
+            UpdateAction::Delete => &mut self.deletions,
+            UpdateAction::Hide => &mut self.visibility_changes,
         }
     }
 
-    fn send_updates(&mut self, action: Action, now: Instant) {
+    fn send_updates(&mut self, action: UpdateAction, now: Instant) {
         while let Some(mut updates) = self.update_queue(action).take_batch(now) {
             updates.retain(|update| update.extends.is_none_or(|ticket| self.held.contains_key(&ticket)));
             if updates.is_empty() {
@@ -463,10 +472,10 @@ impl Driver {
             self.requests.spawn(async move {
                 let entries = updates.iter().map(|update| (update.handle.clone(), update.hide_for));
                 let result = match action {
-                    Action::Delete => client.delete(entries.map(|(handle, _)| handle).collect()).await,
-                    Action::Hide => client.hide(entries.collect()).await,
+                    UpdateAction::Delete => client.delete(entries.map(|(handle, _)| handle).collect()).await,
+                    UpdateAction::Hide => client.hide(entries.collect()).await,
                 };
-                Response::Updated { action, updates, started: now, result }
+                SqsResponse::Updated { action, updates, started: now, result }
             });
         }
     }
@@ -475,21 +484,21 @@ impl Driver {
     /// temporarily.
     fn finish_updates(
         &mut self,
-        action: Action,
+        action: UpdateAction,
         updates: Vec<Update>,
         started: Instant,
-        result: &Result<Failures, Failure>,
+        result: &Result<Failures, AwsFailure>,
     ) {
         let now = Instant::now();
         let verb = match action {
-            Action::Delete => "delete messages",
-            Action::Hide => "change the visibility of messages",
+            UpdateAction::Delete => "delete messages",
+            UpdateAction::Hide => "change the visibility of messages",
         };
         let name = &self.client.queue.name;
 
         // Report only a missing permission, which may affect updates alone. An outage also fails the receives, and
         // those continue, so they notice when it ends.
-        let denial = result.as_ref().err().filter(|failure| failure.kind == Kind::Denied);
+        let denial = result.as_ref().err().filter(|failure| failure.kind == AwsFailureKind::Denied);
         let error = denial.map(|failure| format!("cannot {verb} in queue {name:?}: {failure}"));
         let update_queue = self.update_queue(action);
         update_queue.requests -= 1;
@@ -507,12 +516,12 @@ impl Driver {
             // A failed extension is not queued again here, because `extend_visibility` repeats it.
             if let Some(ticket) = update.extends {
                 if let Some(held) = self.held.get_mut(&ticket) {
-                    held.is_extensible = failure.is_none_or(Failure::is_transient);
+                    held.is_extensible = failure.is_none_or(AwsFailure::is_transient);
                     if failure.is_none() {
                         held.hidden_until = started + update.hide_for;
                     }
                 }
-            } else if failure.is_some_and(Failure::is_transient) && now < update.useful_until {
+            } else if failure.is_some_and(AwsFailure::is_transient) && now < update.useful_until {
                 let update_queue = self.update_queue(action);
                 update_queue.paused_until = Some(now + RETRY_DELAY);
                 update_queue.push(update, Duration::ZERO);

@@ -21,8 +21,8 @@ fn with_rules(rules: &[(Meaning, &[(&str, &str)])]) -> Options {
     options
 }
 
-fn reply_to_retry(options: &Options, response: &Response) -> Reply {
-    rules::interpret(options, &options.credentials, Receiver::Provider, response, true)
+fn reply_to_retry(options: &Options, response: &HttpResponse) -> Reply {
+    rules::interpret(options, &options.credentials, ReceiverKind::Provider, response, true)
 }
 
 /// Returns `None` if the outcome is unknown.
@@ -89,7 +89,7 @@ fn the_empty_pointer_matches_a_plain_text_body() {
     for body in ["not ok", "okay", "OK", ""] {
         assert_eq!(verdict(&options, 200, body), None, "{body}");
     }
-    let cut = Response { complete: false, ..response(200, &[], "ok") };
+    let cut = HttpResponse { complete: false, ..response(200, &[], "ok") };
     assert!(matches!(reply(&options, &cut), Reply::Open(_)));
 }
 
@@ -101,7 +101,7 @@ fn only_2xx_and_422_are_the_answer_of_a_pushs_handler() {
         let reply = rules::interpret(
             &options,
             &options.credentials,
-            Receiver::Handler,
+            ReceiverKind::Handler,
             &response(status, &replayed, ""),
             is_retry,
         );
@@ -136,11 +136,11 @@ fn a_web_page_does_not_apply_a_push() {
         "<!-- MIT -->",
         "<h1>Down",
     ] {
-        assert!(!confirms(Receiver::Handler, page), "{page}");
-        assert!(confirms(Receiver::Provider, page), "{page}");
+        assert!(!confirms(ReceiverKind::Handler, page), "{page}");
+        assert!(confirms(ReceiverKind::Provider, page), "{page}");
     }
     for text in ["", "ok", r#""<html>""#] {
-        assert!(confirms(Receiver::Handler, text), "{text}");
+        assert!(confirms(ReceiverKind::Handler, text), "{text}");
     }
 }
 
@@ -151,7 +151,7 @@ fn a_handlers_request_for_a_later_retry_concerns_only_its_message() {
         rules::interpret(
             &options,
             &options.credentials,
-            Receiver::Handler,
+            ReceiverKind::Handler,
             &response(status, &[("retry-after", "90")], ""),
             false,
         )
@@ -179,7 +179,7 @@ fn a_rule_overrides_the_meaning_of_a_status_for_pushes_too() {
         let reply = rules::interpret(
             &options,
             &options.credentials,
-            Receiver::Handler,
+            ReceiverKind::Handler,
             &response(status, &[], ""),
             false,
         );
@@ -192,7 +192,7 @@ fn a_rule_overrides_the_meaning_of_a_status_for_pushes_too() {
 fn a_signed_webhook_differs_from_a_call_only_in_that_303_does_not_confirm() {
     let mut options = options("https://shop.example");
     options.credentials.signing.push("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw".parse().unwrap());
-    let receiver = Receiver::of(&event("1", "{}"), &options.credentials);
+    let receiver = ReceiverKind::of(&event("1", "{}"), &options.credentials);
     let kind = |receiver, status| {
         discriminant(&rules::interpret(
             &options,
@@ -203,7 +203,8 @@ fn a_signed_webhook_differs_from_a_call_only_in_that_303_does_not_confirm() {
         ))
     };
 
-    let differing = (100..1000).filter(|&status| kind(receiver, status) != kind(Receiver::Provider, status));
+    let differing =
+        (100..1000).filter(|&status| kind(receiver, status) != kind(ReceiverKind::Provider, status));
 
     assert_eq!(differing.collect::<Vec<_>>(), [303]);
     assert_eq!(kind(receiver, 303), kind(receiver, 500));

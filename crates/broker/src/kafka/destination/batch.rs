@@ -27,11 +27,11 @@ use rdkafka::message::OwnedHeaders;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-use super::holds::Place;
-use super::outcome::{self, Stage, refused};
-use super::producers::{Delivery, DeliveryTicket};
-use super::record::{Record, cloud_event_headers};
-use super::topics::Admitted;
+use super::holds::BatchPlace;
+use super::outcome::{self, RecordStage, refused};
+use super::producers::{DeliveryReport, DeliveryTicket};
+use super::record::{OutgoingRecord, cloud_event_headers};
+use super::topics::SendPermit;
 use super::{DestinationOptions, KafkaDestination};
 
 /// How often the records that wait for their result are checked for a partition without a leader.
@@ -41,27 +41,27 @@ const QUEUE_WAIT: Duration = Duration::from_millis(10);
 const TOO_LATE: &str = "the publish deadline passed before the record was sent";
 
 /// A publish that has no outcome yet.
-struct Unfinished {
+struct UnfinishedPublish {
     publish: Publish,
     mode: PublishMode,
-    stage: Stage,
+    stage: RecordStage,
     /// The CloudEvents headers, until the first try to send the record takes them.
     headers: Option<OwnedHeaders>,
 }
 
-impl Unfinished {
+impl UnfinishedPublish {
     /// Builds the headers in advance, because that is most of the work for a record. The records of a batch then
     /// reach the producer close together, and share a request. A record that misses that request must wait for its
     /// response, and librdkafka busy-polls meanwhile. Debezium's few headers are built later, with the rest of the
     /// record.
     fn new(publish: Publish, mode: PublishMode, options: &DestinationOptions) -> Self {
         let headers = options.debezium.is_none().then(|| cloud_event_headers(&publish.event, options));
-        Self { publish, mode, stage: Stage::Unsent, headers }
+        Self { publish, mode, stage: RecordStage::Unsent, headers }
     }
 }
 
 /// The result of one try to pass a record to the producer.
-enum Attempt {
+enum SendAttempt {
     Sent,
     Finished(Outcome),
     /// The supervisor thread (`producers.rs`) must first look up the topic.
@@ -72,11 +72,11 @@ enum Attempt {
     AwaitsEarlier,
 }
 
-pub(super) struct Batch<'a, 'r> {
+pub(super) struct RecordBatch<'a, 'r> {
     destination: &'a KafkaDestination,
     report: &'a mut ReportOutcome<'r>,
     /// The publishes by their index. `None` once the outcome is reported.
-    unfinished: Vec<Option<Unfinished>>,
+    unfinished: Vec<Option<UnfinishedPublish>>,
     unfinished_count: usize,
     /// The indexes of the records that the producer has yet to take, in order.
     unsent: Vec<usize>,
@@ -84,17 +84,17 @@ pub(super) struct Batch<'a, 'r> {
     resent: Vec<usize>,
     /// This batch's position among the running batches. Through it, the batch waits for the topics that earlier
     /// ones hold, and learns of the keys that have failed ahead of it.
-    place: Place<'a>,
+    place: BatchPlace<'a>,
     deadline: Instant,
     /// A missing topic counts as missing only if it was looked up after this time.
     lookups_valid_from: std::time::Instant,
     /// Also changes after each lookup of a topic.
     readiness: watch::Receiver<Readiness>,
-    sender: mpsc::UnboundedSender<Delivery>,
-    deliveries: mpsc::UnboundedReceiver<Delivery>,
+    sender: mpsc::UnboundedSender<DeliveryReport>,
+    deliveries: mpsc::UnboundedReceiver<DeliveryReport>,
 }
 
-impl<'a, 'r> Batch<'a, 'r> {
+impl<'a, 'r> RecordBatch<'a, 'r> {
     pub(super) fn new(
         destination: &'a KafkaDestination,
         mode: PublishMode,
@@ -103,8 +103,10 @@ impl<'a, 'r> Batch<'a, 'r> {
     ) -> Self {
         let deadline = publishes.iter().map(|publish| publish.deadline).min().unwrap_or_default();
         let options = &destination.shared.options;
-        let unfinished: Vec<_> =
-            publishes.into_iter().map(|publish| Some(Unfinished::new(publish, mode, options))).collect();
+        let unfinished: Vec<_> = publishes
+            .into_iter()
+            .map(|publish| Some(UnfinishedPublish::new(publish, mode, options)))
+            .collect();
         let (sender, deliveries) = mpsc::unbounded_channel();
         Self {
             destination,
@@ -173,28 +175,28 @@ impl<'a, 'r> Batch<'a, 'r> {
         self.unsent.sort_unstable();
         for index in std::mem::take(&mut self.unsent) {
             let attempt = if is_queue_full {
-                Attempt::AwaitsRoom
+                SendAttempt::AwaitsRoom
             } else if !is_past_deadline && self.topic(index).is_some_and(|topic| held_topics.contains(topic))
             {
-                Attempt::AwaitsEarlier
+                SendAttempt::AwaitsEarlier
             } else {
                 self.send(index, unavailable.as_deref(), is_past_deadline)
             };
 
             match attempt {
                 // The failpoint simulates a crash between sending and the broker's response.
-                Attempt::Sent => failpoint::pass("publish.before_confirm"),
-                Attempt::Finished(outcome) => self.finish(index, outcome),
-                Attempt::AwaitsTopic => {
+                SendAttempt::Sent => failpoint::pass("publish.before_confirm"),
+                SendAttempt::Finished(outcome) => self.finish(index, outcome),
+                SendAttempt::AwaitsTopic => {
                     self.destination.supervisor.unpark();
                     held_topics.extend(self.topic(index).map(str::to_owned));
                     self.unsent.push(index);
                 }
-                Attempt::AwaitsRoom => {
+                SendAttempt::AwaitsRoom => {
                     is_queue_full = true;
                     self.unsent.push(index);
                 }
-                Attempt::AwaitsEarlier => self.unsent.push(index),
+                SendAttempt::AwaitsEarlier => self.unsent.push(index),
             }
         }
         is_queue_full
@@ -214,34 +216,41 @@ impl<'a, 'r> Batch<'a, 'r> {
     }
 
     /// Tries to send one record. `unavailable` is the reason why the destination takes no records, if it has one.
-    fn send(&mut self, index: usize, unavailable: Option<&str>, is_past_deadline: bool) -> Attempt {
+    fn send(&mut self, index: usize, unavailable: Option<&str>, is_past_deadline: bool) -> SendAttempt {
         let shared = &self.destination.shared;
         let unfinished = self.unfinished[index].as_mut().expect("an unsent record has no outcome yet");
-        let mut record =
-            match Record::new(&unfinished.publish.event, &unfinished.publish.route.key, &shared.options) {
-                Ok(record) => record,
-                Err(reason) => return Attempt::Finished(Outcome::Rejected { reason }),
-            };
+        let mut record = match OutgoingRecord::new(
+            &unfinished.publish.event,
+            &unfinished.publish.route.key,
+            &shared.options,
+        ) {
+            Ok(record) => record,
+            Err(reason) => return SendAttempt::Finished(Outcome::Rejected { reason }),
+        };
         if let Some(reason) = unavailable {
-            return Attempt::Finished(refused(reason));
+            return SendAttempt::Finished(refused(reason));
         }
         if let Some(outcome) = self.place.failure_ahead(&unfinished.publish) {
-            return Attempt::Finished(outcome);
+            return SendAttempt::Finished(outcome);
         }
 
         // There is no access to the producers while the supervisor expires their records and replaces them.
         let Some(intake) = shared.intake() else {
-            return if is_past_deadline { Attempt::Finished(refused(TOO_LATE)) } else { Attempt::AwaitsRoom };
+            return if is_past_deadline {
+                SendAttempt::Finished(refused(TOO_LATE))
+            } else {
+                SendAttempt::AwaitsRoom
+            };
         };
-        let Admitted { partition, probe } = match shared.topics.admit(&record, self.lookups_valid_from) {
+        let SendPermit { partition, probe } = match shared.topics.admit(&record, self.lookups_valid_from) {
             None if is_past_deadline => {
-                return Attempt::Finished(refused(
+                return SendAttempt::Finished(refused(
                     "the cluster did not describe the topic before the publish deadline",
                 ));
             }
-            None => return Attempt::AwaitsTopic,
-            Some(Err(outcome)) => return Attempt::Finished(outcome),
-            Some(Ok(_)) if is_past_deadline => return Attempt::Finished(refused(TOO_LATE)),
+            None => return SendAttempt::AwaitsTopic,
+            Some(Err(outcome)) => return SendAttempt::Finished(outcome),
+            Some(Ok(_)) if is_past_deadline => return SendAttempt::Finished(refused(TOO_LATE)),
             Some(Ok(admitted)) => admitted,
         };
         record.partition = partition;
@@ -250,15 +259,17 @@ impl<'a, 'r> Batch<'a, 'r> {
         let ticket = DeliveryTicket { index, batch: self.sender.clone(), probe };
         match intake.enqueue(unfinished.mode, &record, headers, ticket) {
             Ok(()) => {
-                unfinished.stage = Stage::Sent;
-                Attempt::Sent
+                unfinished.stage = RecordStage::Sent;
+                SendAttempt::Sent
             }
-            Err(Code::QueueFull) => Attempt::AwaitsRoom,
-            Err(code) => Attempt::Finished(outcome::outcome_of_failure(code, record.topic, Stage::Unsent)),
+            Err(Code::QueueFull) => SendAttempt::AwaitsRoom,
+            Err(code) => {
+                SendAttempt::Finished(outcome::outcome_of_failure(code, record.topic, RecordStage::Unsent))
+            }
         }
     }
 
-    fn handle_delivery(&mut self, Delivery { index, result }: Delivery) {
+    fn handle_delivery(&mut self, DeliveryReport { index, result }: DeliveryReport) {
         // The record may have been given up for lack of a leader.
         let Some(unfinished) = &mut self.unfinished[index] else { return };
         let topic = &unfinished.publish.route.key;
@@ -266,12 +277,12 @@ impl<'a, 'r> Batch<'a, 'r> {
             Ok((partition, offset)) => outcome::outcome_of_delivery(topic, partition, offset),
             Err(code) if unfinished.mode == PublishMode::Window && outcome::is_batch_error(code) => {
                 unfinished.mode = PublishMode::Quarantine;
-                unfinished.stage = Stage::Unsent;
+                unfinished.stage = RecordStage::Unsent;
                 self.lookups_valid_from = std::time::Instant::now();
                 self.resent.push(index);
                 return self.unsent.push(index);
             }
-            Err(code) => outcome::outcome_of_failure(code, topic, Stage::Sent),
+            Err(code) => outcome::outcome_of_failure(code, topic, RecordStage::Sent),
         };
         self.finish(index, outcome);
     }
@@ -279,10 +290,10 @@ impl<'a, 'r> Batch<'a, 'r> {
     /// Stops waiting for the sent records for which `error_of` returns an error.
     fn fail_sent(&mut self, error_of: impl Fn(&KafkaDestination, &Publish) -> Option<Code>) {
         for index in 0..self.unfinished.len() {
-            if let Some(Unfinished { publish, stage: Stage::Sent, .. }) = &self.unfinished[index]
+            if let Some(UnfinishedPublish { publish, stage: RecordStage::Sent, .. }) = &self.unfinished[index]
                 && let Some(code) = error_of(self.destination, publish)
             {
-                let outcome = outcome::outcome_of_failure(code, &publish.route.key, Stage::Sent);
+                let outcome = outcome::outcome_of_failure(code, &publish.route.key, RecordStage::Sent);
                 self.finish(index, outcome);
             }
         }
@@ -305,5 +316,5 @@ fn undeliverable_reason(destination: &KafkaDestination, publish: &Publish) -> Op
     let shared = &destination.shared;
     shared
         .topics
-        .undeliverable_reason(&Record::new(&publish.event, &publish.route.key, &shared.options).ok()?)
+        .undeliverable_reason(&OutgoingRecord::new(&publish.event, &publish.route.key, &shared.options).ok()?)
 }

@@ -4,7 +4,7 @@
 //! ahead of its retry (`rd_kafka_broker_toppar_msgq_scan`, `rd_kafka_retry_msgq`). So both are off, and
 //! `producers.rs` fails all records together once the oldest has waited too long.
 //!
-//! Each record holds a strong reference to its [`Stamp`], and [`Unconfirmed`] holds only weak ones. A stamp
+//! Each record holds a strong reference to its [`Stamp`], and [`UnconfirmedStamps`] holds only weak ones. A stamp
 //! therefore disappears when its last record has a result.
 
 use std::collections::VecDeque;
@@ -21,9 +21,9 @@ pub(super) type Stamp = Arc<Instant>;
 
 /// The stamps of one producer, oldest first.
 #[derive(Default)]
-pub(super) struct Unconfirmed(Mutex<VecDeque<Weak<Instant>>>);
+pub(super) struct UnconfirmedStamps(Mutex<VecDeque<Weak<Instant>>>);
 
-impl Unconfirmed {
+impl UnconfirmedStamps {
     /// Returns the stamp for a record that is sent now.
     pub(super) fn stamp(&self) -> Stamp {
         let mut stamps = self.live();

@@ -1,5 +1,5 @@
 //! Keeps the Kafka records of a topic in order across concurrent *batches*, the calls of `publish_batch` that
-//! `batch.rs` runs. Batches are numbered as they start, and each has a [`Place`].
+//! `batch.rs` runs. Batches are numbered as they start, and each has a [`BatchPlace`].
 //!
 //! A batch *holds* a topic as long as it has a record for it that librdkafka has yet to take, or that is being sent
 //! again. Later batches wait with their records for that topic. If a record fails meanwhile, the waiting records
@@ -17,7 +17,7 @@ use tokio::sync::watch;
 type Holders = HashMap<String, BTreeSet<u64>>;
 
 /// The outcome for the unsent records of a batch, by their topic and key. It is usually empty.
-type Failures = HashMap<(String, String), Outcome>;
+type KeyFailures = HashMap<(String, String), Outcome>;
 
 fn topic_and_key(publish: &Publish) -> Option<(String, String)> {
     Some((publish.route.key.clone(), publish.event.aggregate.id.clone()?))
@@ -25,36 +25,36 @@ fn topic_and_key(publish: &Publish) -> Option<(String, String)> {
 
 /// The holds of all batches of a destination.
 #[derive(Debug, Default)]
-pub(super) struct Holds {
+pub(super) struct TopicHolds {
     holders: watch::Sender<Holders>,
     next_number: AtomicU64,
     /// By the number of each running batch.
-    failures: Mutex<BTreeMap<u64, Failures>>,
+    failures: Mutex<BTreeMap<u64, KeyFailures>>,
 }
 
-impl Holds {
+impl TopicHolds {
     /// Returns the place of a new batch, which is behind all earlier ones.
-    pub(super) fn join(&self) -> Place<'_> {
+    pub(super) fn join(&self) -> BatchPlace<'_> {
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
-        self.failures().insert(number, Failures::new());
-        Place { holds: self, number, topics: BTreeSet::new(), changes: self.holders.subscribe() }
+        self.failures().insert(number, KeyFailures::new());
+        BatchPlace { holds: self, number, topics: BTreeSet::new(), changes: self.holders.subscribe() }
     }
 
-    fn failures(&self) -> MutexGuard<'_, BTreeMap<u64, Failures>> {
+    fn failures(&self) -> MutexGuard<'_, BTreeMap<u64, KeyFailures>> {
         self.failures.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// The place of one batch. Dropping it releases the batch's topics.
-pub(super) struct Place<'a> {
-    holds: &'a Holds,
+pub(super) struct BatchPlace<'a> {
+    holds: &'a TopicHolds,
     number: u64,
     /// The topics that this batch holds.
     topics: BTreeSet<String>,
     changes: watch::Receiver<Holders>,
 }
 
-impl Place<'_> {
+impl BatchPlace<'_> {
     /// Returns the topics that earlier batches hold.
     pub(super) fn held_by_earlier(&mut self) -> BTreeSet<String> {
         let holders = self.changes.borrow_and_update();
@@ -104,7 +104,7 @@ impl Place<'_> {
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for BatchPlace<'_> {
     fn drop(&mut self) {
         self.holds.failures().remove(&self.number);
         self.hold(BTreeSet::new());

@@ -1,5 +1,5 @@
 //! Converts librdkafka's result for a record to an [`Outcome`] for the relay. The outcome of a failure depends on
-//! what the error is about ([`Subject`]), and on whether the record may have reached a broker ([`Stage`]).
+//! what the error is about ([`ErrorScope`]), and on whether the record may have reached a broker ([`RecordStage`]).
 //!
 //! A failure of only one partition or topic is marked with [`partition_reason`]. The relay then counts no attempt
 //! for the event, and keeps publishing the others.
@@ -10,14 +10,14 @@ use rdkafka::error::RDKafkaErrorCode as Code;
 /// Whether librdkafka took the record. Once it has, no error proves that the record was not stored, because an
 /// earlier attempt of the client may have stored it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum RecordStage {
     Unsent,
     Sent,
 }
 
 /// What an error code is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Subject {
+pub(super) enum ErrorScope {
     /// A record of the batch, which the broker would never store.
     Record,
     MissingTopic,
@@ -31,29 +31,29 @@ pub(super) enum Subject {
 }
 
 /// Returns the subject of a code, and an explanation for operators.
-pub(super) fn classify(code: Code) -> (Subject, &'static str) {
+pub(super) fn classify(code: Code) -> (ErrorScope, &'static str) {
     match code {
         Code::MessageSizeTooLarge | Code::MessageBatchTooLarge | Code::InvalidMessageSize => (
-            Subject::Record,
+            ErrorScope::Record,
             "the record is too large; raise the topic's max.message.bytes and the destination's \
              message_bytes_max, or shrink the event",
         ),
         Code::InvalidRecord | Code::InvalidMessage => (
-            Subject::Record,
+            ErrorScope::Record,
             "the broker rejected the record; a compacted topic needs a key, so set the event's aggregate id",
         ),
         // The producer sets the timestamp at each attempt, so the event is not the cause.
         Code::InvalidTimestamp => {
-            (Subject::Partition, "the broker rejected the record's timestamp; correct this host's clock")
+            (ErrorScope::Partition, "the broker rejected the record's timestamp; correct this host's clock")
         }
         Code::InvalidTopic => {
-            (Subject::Record, "clients may not write to this topic; correct the route's key")
+            (ErrorScope::Record, "clients may not write to this topic; correct the route's key")
         }
         Code::UnknownTopic | Code::UnknownTopicOrPartition | Code::UnknownTopicId => {
-            (Subject::MissingTopic, "the topic does not exist; run `consign topology apply`")
+            (ErrorScope::MissingTopic, "the topic does not exist; run `consign topology apply`")
         }
         Code::NotEnoughReplicas | Code::NotEnoughReplicasAfterAppend | Code::ISRInsufficient => {
-            (Subject::Partition, "fewer replicas are in sync than min.insync.replicas requires")
+            (ErrorScope::Partition, "fewer replicas are in sync than min.insync.replicas requires")
         }
         Code::LeaderNotAvailable
         | Code::NotLeaderForPartition
@@ -62,20 +62,22 @@ pub(super) fn classify(code: Code) -> (Subject, &'static str) {
         | Code::BrokerNotAvailable
         | Code::FencedLeaderEpoch
         | Code::UnknownLeaderEpoch
-        | Code::KafkaStorageError => (Subject::Partition, "the partition has no working leader"),
+        | Code::KafkaStorageError => (ErrorScope::Partition, "the partition has no working leader"),
         Code::MessageTimedOut
         | Code::TimedOutQueue
         | Code::OperationTimedOut
         | Code::RequestTimedOut
         | Code::BrokerTransportFailure
-        | Code::NetworkException => (Subject::Partition, "the partition's leader did not confirm a record"),
+        | Code::NetworkException => {
+            (ErrorScope::Partition, "the partition's leader did not confirm a record")
+        }
         // Kafka also gives this answer for a missing topic that the user may not describe.
         Code::TopicAuthorizationFailed => (
-            Subject::DeniedTopic,
+            ErrorScope::DeniedTopic,
             "the user may not write to the topic; check its name, and grant Write and Describe on it",
         ),
         Code::ClusterAuthorizationFailed => {
-            (Subject::DeniedCluster, "the user may not write to the topic; grant Write and Describe on it")
+            (ErrorScope::DeniedCluster, "the user may not write to the topic; grant Write and Describe on it")
         }
         Code::Fatal
         | Code::PurgeQueue
@@ -85,14 +87,14 @@ pub(super) fn classify(code: Code) -> (Subject, &'static str) {
         | Code::Retry
         | Code::OutOfOrderSequenceNumber
         | Code::UnknownProducerId
-        | Code::InvalidProducerEpoch => (Subject::Producer, "the producer was reset"),
-        _ => (Subject::Other, "the record failed for an unexpected reason; see the broker's log"),
+        | Code::InvalidProducerEpoch => (ErrorScope::Producer, "the producer was reset"),
+        _ => (ErrorScope::Other, "the record failed for an unexpected reason; see the broker's log"),
     }
 }
 
 /// Returns true if one record can cause this error for its whole batch.
 pub(super) fn is_batch_error(code: Code) -> bool {
-    matches!(classify(code).0, Subject::Record | Subject::Other)
+    matches!(classify(code).0, ErrorScope::Record | ErrorScope::Other)
 }
 
 pub(super) fn describe(code: Code, topic: &str) -> String {
@@ -101,18 +103,22 @@ pub(super) fn describe(code: Code, topic: &str) -> String {
 
 /// Returns the outcome of a failed record. If a sent record fails with a [batch error](is_batch_error), the caller
 /// must first send it again alone, because another record may be the cause.
-pub(super) fn outcome_of_failure(code: Code, topic: &str, stage: Stage) -> Outcome {
+pub(super) fn outcome_of_failure(code: Code, topic: &str, stage: RecordStage) -> Outcome {
     let reason = describe(code, topic);
     match (classify(code).0, stage) {
-        (Subject::Record, _) | (Subject::Other, Stage::Unsent) => Outcome::Rejected { reason },
-        (Subject::MissingTopic, Stage::Unsent) => {
+        (ErrorScope::Record, _) | (ErrorScope::Other, RecordStage::Unsent) => Outcome::Rejected { reason },
+        (ErrorScope::MissingTopic, RecordStage::Unsent) => {
             Outcome::Unroutable { code: Code::UnknownTopicOrPartition as u16, text: reason }
         }
-        (Subject::Partition, Stage::Unsent) | (Subject::DeniedTopic, _) => refused(partition_reason(&reason)),
-        (Subject::DeniedCluster, _) | (Subject::Producer, Stage::Unsent) => refused(reason),
-        (Subject::Partition | Subject::MissingTopic, Stage::Sent) => inconclusive(partition_reason(&reason)),
-        (Subject::Producer, Stage::Sent) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
-        (Subject::Other, Stage::Sent) => inconclusive(reason),
+        (ErrorScope::Partition, RecordStage::Unsent) | (ErrorScope::DeniedTopic, _) => {
+            refused(partition_reason(&reason))
+        }
+        (ErrorScope::DeniedCluster, _) | (ErrorScope::Producer, RecordStage::Unsent) => refused(reason),
+        (ErrorScope::Partition | ErrorScope::MissingTopic, RecordStage::Sent) => {
+            inconclusive(partition_reason(&reason))
+        }
+        (ErrorScope::Producer, RecordStage::Sent) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
+        (ErrorScope::Other, RecordStage::Sent) => inconclusive(reason),
     }
 }
 

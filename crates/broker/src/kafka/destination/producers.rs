@@ -10,8 +10,8 @@
 //! so that none overtakes the expired one (`expiry.rs`), and continues to serve with new producers.
 //!
 //! There are always two producers: `batching` for ordinary records, and `quarantine` for records that must succeed
-//! or fail alone. Publishes (`batch.rs`) reach them through an [`Intake`], and get each result back as a
-//! [`Delivery`].
+//! or fail alone. Publishes (`batch.rs`) reach them through a [`ProducerIntake`], and get each result back as a
+//! [`DeliveryReport`].
 
 use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,9 +31,9 @@ use rdkafka::{ClientContext, Message};
 use tokio::sync::{mpsc, watch};
 
 use super::DestinationOptions;
-use super::expiry::{ReplicaShortage, Stamp, Unconfirmed};
-use super::outcome::{self, Subject};
-use super::record::Record;
+use super::expiry::{ReplicaShortage, Stamp, UnconfirmedStamps};
+use super::outcome::{self, ErrorScope};
+use super::record::OutgoingRecord;
 use super::topics::{Probe, Topics};
 use crate::kafka::KafkaError;
 use crate::kafka::connection::{ClientLog, read_token};
@@ -53,25 +53,25 @@ const EXPIRY_GRACE: Duration = Duration::from_millis(250);
 const QUEUE_BYTES: usize = 16 << 20;
 const CONNECT_ADVICE: &str = "start Kafka, or correct the destination's url, login and certificates";
 
-/// Goes with a record to librdkafka, and says where its [`Delivery`] belongs.
+/// Goes with a record to librdkafka, and says where its [`DeliveryReport`] belongs.
 pub(super) struct DeliveryTicket {
     /// The record's index in its batch of publishes.
     pub(super) index: usize,
-    pub(super) batch: mpsc::UnboundedSender<Delivery>,
+    pub(super) batch: mpsc::UnboundedSender<DeliveryReport>,
     /// Set if the record tests whether a failing partition works again.
     pub(super) probe: Option<Probe>,
 }
 
 /// librdkafka's final result for a record. It also comes when a producer is dropped, which purges its queue.
 #[derive(Clone, Copy)]
-pub(super) struct Delivery {
+pub(super) struct DeliveryReport {
     pub(super) index: usize,
     /// The partition and the offset of the stored record, or the error.
     pub(super) result: Result<(i32, i64), Code>,
 }
 
 /// The state that publishes, callbacks and the supervisor share.
-pub(super) struct Shared {
+pub(super) struct SharedProducers {
     pub(super) options: DestinationOptions,
     pub(super) topics: Topics,
     /// `None` while the cluster is unavailable. Only the supervisor writes it, and drops the producers.
@@ -90,14 +90,14 @@ pub(super) struct Producers {
     /// The producer for ordinary publishes, which batches its records.
     batching: ThreadedProducer<Callbacks>,
     /// When the unconfirmed records of `batching` were sent.
-    unconfirmed: Unconfirmed,
+    unconfirmed: UnconfirmedStamps,
     /// Sends each record in a batch of its own, so that an error belongs to that record. Its records expire one by one.
     quarantine: ThreadedProducer<Callbacks>,
     credentials_hash: u64,
 }
 
 impl Producers {
-    pub(super) fn new(shared: &Arc<Shared>) -> Result<Self, KafkaError> {
+    pub(super) fn new(shared: &Arc<SharedProducers>) -> Result<Self, KafkaError> {
         let options = &shared.options;
         let credentials_hash = options.connect.credentials_hash();
         let mut config = options.connect.client_config("consign-relay");
@@ -137,7 +137,7 @@ impl Producers {
         config.set("retries", "2");
         Ok(Self {
             batching,
-            unconfirmed: Unconfirmed::default(),
+            unconfirmed: UnconfirmedStamps::default(),
             quarantine: create(&config)?,
             credentials_hash,
         })
@@ -146,15 +146,15 @@ impl Producers {
 
 /// The right to send records. It holds a read lock on the producers, so the supervisor cannot expire their records
 /// between a caller's check of the partition and its `enqueue`.
-pub(super) struct Intake<'a>(RwLockReadGuard<'a, Option<Producers>>);
+pub(super) struct ProducerIntake<'a>(RwLockReadGuard<'a, Option<Producers>>);
 
-impl Intake<'_> {
+impl ProducerIntake<'_> {
     /// Hands the record to librdkafka, which stamps it with the current time. Retention counts from the
     /// timestamp, so a record with the date of an old event would be deleted at once.
     pub(super) fn enqueue(
         &self,
         mode: PublishMode,
-        record: &Record<'_>,
+        record: &OutgoingRecord<'_>,
         headers: OwnedHeaders,
         ticket: DeliveryTicket,
     ) -> Result<(), Code> {
@@ -163,7 +163,7 @@ impl Intake<'_> {
         // of all partitions, and hide the broker's error. It can safely fail alone, because it is its partition's
         // only record in flight.
         let is_partition_probe =
-            ticket.probe.as_deref().is_some_and(|code| outcome::classify(*code).0 == Subject::Partition);
+            ticket.probe.as_deref().is_some_and(|code| outcome::classify(*code).0 == ErrorScope::Partition);
         let (producer, stamp) = if mode == PublishMode::Quarantine || is_partition_probe {
             (&producers.quarantine, None)
         } else {
@@ -183,7 +183,7 @@ impl Intake<'_> {
     }
 }
 
-impl Shared {
+impl SharedProducers {
     pub(super) fn new(options: DestinationOptions) -> Self {
         Self {
             options,
@@ -207,9 +207,9 @@ impl Shared {
     }
 
     /// Returns `None` while records are being expired.
-    pub(super) fn intake(&self) -> Option<Intake<'_>> {
+    pub(super) fn intake(&self) -> Option<ProducerIntake<'_>> {
         let producers = self.installed();
-        (!self.is_expiring.load(Ordering::SeqCst)).then_some(Intake(producers))
+        (!self.is_expiring.load(Ordering::SeqCst)).then_some(ProducerIntake(producers))
     }
 
     fn installed(&self) -> RwLockReadGuard<'_, Option<Producers>> {
@@ -221,7 +221,7 @@ impl Shared {
         std::mem::replace(&mut *self.producers.write().unwrap_or_else(PoisonError::into_inner), producers)
     }
 
-    /// Runs until [`Shared::stop`].
+    /// Runs until [`SharedProducers::stop`].
     pub(super) fn supervise(self: &Arc<Self>, first: Producers, readiness: &watch::Sender<Readiness>) {
         let report_unavailable =
             |reason: String| drop(readiness.send_replace(Readiness::Unavailable(reason)));
@@ -378,7 +378,7 @@ impl Shared {
     }
 }
 
-struct Callbacks(Arc<Shared>);
+struct Callbacks(Arc<SharedProducers>);
 
 impl ClientContext for Callbacks {
     const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
@@ -420,9 +420,9 @@ impl ProducerContext for Callbacks {
             }
             code => code,
         });
-        if error
-            .is_none_or(|code| matches!(outcome::classify(code).0, Subject::Partition | Subject::DeniedTopic))
-        {
+        if error.is_none_or(|code| {
+            matches!(outcome::classify(code).0, ErrorScope::Partition | ErrorScope::DeniedTopic)
+        }) {
             self.0.topics.record_delivery(record, ticket.probe, error);
             if let Some(code) = error {
                 self.0.warn_unavailable(record.topic(), record.partition(), code);
@@ -430,7 +430,7 @@ impl ProducerContext for Callbacks {
         }
         let result = error.map_or(Ok((record.partition(), record.offset())), Err);
         // The batch may have ended at its deadline.
-        let _ = ticket.batch.send(Delivery { index: ticket.index, result });
+        let _ = ticket.batch.send(DeliveryReport { index: ticket.index, result });
     }
 }
 

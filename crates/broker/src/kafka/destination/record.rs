@@ -29,7 +29,7 @@ pub fn check_topic_name(name: &str) -> Result<(), KafkaError> {
 }
 
 /// The record of an event. It borrows from the event wherever it can.
-pub(super) struct Record<'e> {
+pub(super) struct OutgoingRecord<'e> {
     pub(super) event: &'e Event,
     pub(super) topic: &'e str,
     /// `None` leaves the choice to the partitioner.
@@ -41,7 +41,7 @@ pub(super) struct Record<'e> {
     debezium_headers: Option<Vec<(&'e str, Cow<'e, str>)>>,
 }
 
-impl<'e> Record<'e> {
+impl<'e> OutgoingRecord<'e> {
     /// Fails with the reason why Kafka can never take the event.
     pub(super) fn new(
         event: &'e Event,
@@ -81,7 +81,7 @@ pub fn preview(
     topic: &str,
     partitions: Option<u32>,
 ) -> Result<WireMessage, String> {
-    let record = Record::new(event, topic, options)?;
+    let record = OutgoingRecord::new(event, topic, options)?;
     let text = |header: Header<'_, &[u8]>| {
         (header.key.to_owned(), String::from_utf8_lossy(header.value.unwrap_or_default()).into_owned())
     };

@@ -19,8 +19,8 @@ use rdkafka::Message;
 use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::metadata::{Metadata, MetadataBroker};
 
-use super::outcome::{self, Stage};
-use super::record::Record;
+use super::outcome::{self, RecordStage};
+use super::record::OutgoingRecord;
 
 /// While a partition is unavailable, its topic is looked up and one record is admitted at this interval.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,18 +32,18 @@ const FAILURE_KEPT: Duration = Duration::from_mins(1);
 pub(super) type Probe = Arc<Code>;
 
 /// The permission to send a record.
-pub(super) struct Admitted {
+pub(super) struct SendPermit {
     /// `None` leaves the choice to librdkafka.
     pub(super) partition: Option<i32>,
     pub(super) probe: Option<Probe>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Topics(Mutex<State>);
+pub(super) struct Topics(Mutex<TopicsState>);
 
 #[derive(Debug, Default)]
-struct State {
-    known: BTreeMap<String, Topic>,
+struct TopicsState {
+    known: BTreeMap<String, KnownTopic>,
     /// The topics that the supervisor must look up.
     wanted: VecDeque<String>,
     /// The addresses of the cluster's brokers, as of the last lookup.
@@ -51,18 +51,18 @@ struct State {
 }
 
 #[derive(Debug)]
-struct Topic {
+struct KnownTopic {
     /// When the last lookup started.
     lookup_started: Instant,
     /// The number of partitions, which is at least 1, or the error of the lookup.
     partitions: Result<i32, Code>,
     leaderless: Vec<i32>,
-    failing: BTreeMap<i32, Failing>,
+    failing: BTreeMap<i32, FailingPartition>,
 }
 
 /// A partition whose last record failed.
 #[derive(Debug)]
-struct Failing {
+struct FailingPartition {
     code: Code,
     probe_at: Instant,
     /// Alive while a [`Probe`] is in flight.
@@ -70,13 +70,17 @@ struct Failing {
 }
 
 impl Topics {
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, TopicsState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Decides whether a publish that began at `started` is sent, and chooses the partition of a record without
     /// a key if some partitions are unavailable. Returns `None` if the topic must be looked up first.
-    pub(super) fn admit(&self, record: &Record<'_>, started: Instant) -> Option<Result<Admitted, Outcome>> {
+    pub(super) fn admit(
+        &self,
+        record: &OutgoingRecord<'_>,
+        started: Instant,
+    ) -> Option<Result<SendPermit, Outcome>> {
         let name = record.topic;
         let explicit_partition = record.partition;
         let mut state = self.lock();
@@ -84,7 +88,7 @@ impl Topics {
         // `None` is less than any count, so a record without an explicit partition needs only the topic. A topic or
         // partition counts as missing only after a lookup that is no older than the publish.
         let has_partition =
-            |topic: &Topic| topic.partitions.is_ok_and(|count| explicit_partition < Some(count));
+            |topic: &KnownTopic| topic.partitions.is_ok_and(|count| explicit_partition < Some(count));
         let known =
             state.known.get_mut(name).filter(|topic| has_partition(topic) || topic.lookup_started >= started);
         let Some(topic) = known else {
@@ -100,7 +104,7 @@ impl Topics {
             return Some(Err(Outcome::Rejected { reason }));
         }
         if topic.partitions.is_ok() && topic.leaderless.is_empty() && topic.failing.is_empty() {
-            return Some(Ok(Admitted { partition: explicit_partition, probe: None }));
+            return Some(Ok(SendPermit { partition: explicit_partition, probe: None }));
         }
 
         let admission = topic.partitions.and_then(|count| {
@@ -111,7 +115,7 @@ impl Topics {
             if let Some(key) = &record.key {
                 return topic
                     .admit_to_partition(partition_of(key, count))
-                    .map(|admitted| Admitted { partition: None, ..admitted });
+                    .map(|admitted| SendPermit { partition: None, ..admitted });
             }
             // A record without a key may go anywhere, so it falls back to the next healthy partition.
             let first = partition_of(record.event.id.as_str(), count);
@@ -122,11 +126,11 @@ impl Topics {
         if topic.lookup_started.elapsed() >= PROBE_INTERVAL {
             state.request_metadata(name);
         }
-        Some(admission.map_err(|code| outcome::outcome_of_failure(code, name, Stage::Unsent)))
+        Some(admission.map_err(|code| outcome::outcome_of_failure(code, name, RecordStage::Unsent)))
     }
 
     /// Returns the reason if a record that is waiting for its result has no leader, or no topic any more.
-    pub(super) fn undeliverable_reason(&self, record: &Record<'_>) -> Option<Code> {
+    pub(super) fn undeliverable_reason(&self, record: &OutgoingRecord<'_>) -> Option<Code> {
         let name = record.topic;
         let mut state = self.lock();
         if state.known.get(name)?.lookup_started.elapsed() >= PROBE_INTERVAL {
@@ -155,9 +159,10 @@ impl Topics {
         };
         let probe = topic.failing.get(&partition).map(|failing| failing.probe.clone()).unwrap_or_default();
         if let Some(code) = error {
-            topic
-                .failing
-                .insert(partition, Failing { code, probe_at: Instant::now() + PROBE_INTERVAL, probe });
+            topic.failing.insert(
+                partition,
+                FailingPartition { code, probe_at: Instant::now() + PROBE_INTERVAL, probe },
+            );
         } else if probe.strong_count() == 0 {
             // The partition recovers only once no probe is in flight. A probe may use the other of the two
             // producers, so the next record could overtake it.
@@ -194,17 +199,17 @@ impl Topics {
             .known
             .retain(|_, topic| topic.partitions.is_ok() || topic.lookup_started.elapsed() < FAILURE_KEPT);
         let failing = state.known.remove(name).map(|topic| topic.failing).unwrap_or_default();
-        let topic = Topic { lookup_started, partitions, leaderless: leaderless.clone(), failing };
+        let topic = KnownTopic { lookup_started, partitions, leaderless: leaderless.clone(), failing };
         state.known.insert(name.to_owned(), topic);
         leaderless
     }
 
     pub(super) fn clear(&self) {
-        *self.lock() = State::default();
+        *self.lock() = TopicsState::default();
     }
 }
 
-impl State {
+impl TopicsState {
     fn request_metadata(&mut self, name: &str) {
         if self.wanted.iter().all(|wanted| wanted != name) {
             self.wanted.push_back(name.to_owned());
@@ -212,18 +217,18 @@ impl State {
     }
 }
 
-impl Topic {
+impl KnownTopic {
     fn is_healthy(&self, partition: i32) -> bool {
         !self.leaderless.contains(&partition) && !self.failing.contains_key(&partition)
     }
 
     /// Admits a record if the partition is healthy, or if the record is its next probe.
-    fn admit_to_partition(&mut self, partition: i32) -> Result<Admitted, Code> {
+    fn admit_to_partition(&mut self, partition: i32) -> Result<SendPermit, Code> {
         if self.leaderless.contains(&partition) {
             return Err(Code::LeaderNotAvailable);
         }
         let Some(failing) = self.failing.get_mut(&partition) else {
-            return Ok(Admitted { partition: Some(partition), probe: None });
+            return Ok(SendPermit { partition: Some(partition), probe: None });
         };
         if Instant::now() < failing.probe_at || failing.probe.strong_count() > 0 {
             return Err(failing.code);
@@ -231,7 +236,7 @@ impl Topic {
         let probe = Arc::new(failing.code);
         failing.probe = Arc::downgrade(&probe);
         failing.probe_at = Instant::now() + PROBE_INTERVAL;
-        Ok(Admitted { partition: Some(partition), probe: Some(probe) })
+        Ok(SendPermit { partition: Some(partition), probe: Some(probe) })
     }
 }
 

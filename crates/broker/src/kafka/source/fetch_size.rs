@@ -28,7 +28,7 @@ const QUEUED_BYTES_MAX: u64 = 1 << 20;
 
 /// The counters of one client at one moment.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Sample {
+pub(super) struct FetchSample {
     /// The time of the sample, on librdkafka's monotonic clock.
     micros: u64,
     received_bytes: u64,
@@ -40,7 +40,7 @@ pub(super) struct Sample {
     queued_bytes: u64,
 }
 
-impl Sample {
+impl FetchSample {
     pub(super) fn of(statistics: &Statistics) -> Self {
         let count = |number: i64| u64::try_from(number).unwrap_or_default();
         let partitions = statistics.topics.values().flat_map(|topic| topic.partitions.values());
@@ -80,7 +80,7 @@ impl FetchSize {
     }
 
     /// Takes two successive samples of one client. Returns true if the size has changed.
-    pub(super) fn adapt(&mut self, before: &Sample, now: &Sample) -> bool {
+    pub(super) fn adapt(&mut self, before: &FetchSample, now: &FetchSample) -> bool {
         let Some(ceiling) = &mut self.ceiling else { return false };
         let received = now.received_bytes.saturating_sub(before.received_bytes);
         let records = now.records.saturating_sub(before.records);
@@ -97,7 +97,7 @@ impl FetchSize {
         let backlog_micros = u128::from(now.unfetched) * elapsed / u128::from(records);
         // The rate is valid only if the client had records to fetch, and room for them, during the whole interval.
         let waits_for_fetches =
-            |sample: &Sample| sample.unfetched > 0 && sample.queued_bytes < QUEUED_BYTES_MAX;
+            |sample: &FetchSample| sample.unfetched > 0 && sample.queued_bytes < QUEUED_BYTES_MAX;
         let fetches_limit_rate =
             waits_for_fetches(before) && waits_for_fetches(now) && backlog_micros >= BACKLOG_MIN.as_micros();
         let must_shrink = *ceiling * STEP_MIN <= self.bytes;
@@ -113,7 +113,7 @@ impl FetchSize {
 mod tests {
     use super::*;
 
-    const BACKLOG: Sample = Sample {
+    const BACKLOG: FetchSample = FetchSample {
         micros: 0,
         received_bytes: 0,
         records: 0,
@@ -123,8 +123,8 @@ mod tests {
     };
 
     /// Returns the sample one second after [`BACKLOG`], with 1,000 records of 1,000 stored bytes.
-    fn fetched(ratio: u64) -> Sample {
-        Sample {
+    fn fetched(ratio: u64) -> FetchSample {
+        FetchSample {
             micros: 1_000_000,
             received_bytes: 1_000_000,
             records: 1_000,
@@ -139,10 +139,14 @@ mod tests {
             (BACKLOG, fetched(1), BYTES_MAX),
             (BACKLOG, fetched(127), 256 << 10),
             (BACKLOG, fetched(2_000), INITIAL_BYTES),
-            (BACKLOG, Sample { unfetched: 4_000, ..fetched(1) }, INITIAL_BYTES),
-            (BACKLOG, Sample { queued_bytes: 4 << 20, ..fetched(1) }, INITIAL_BYTES),
-            (BACKLOG, Sample { received_bytes: 20_000, record_bytes: 20_000, ..fetched(1) }, INITIAL_BYTES),
-            (Sample::default(), fetched(1), INITIAL_BYTES),
+            (BACKLOG, FetchSample { unfetched: 4_000, ..fetched(1) }, INITIAL_BYTES),
+            (BACKLOG, FetchSample { queued_bytes: 4 << 20, ..fetched(1) }, INITIAL_BYTES),
+            (
+                BACKLOG,
+                FetchSample { received_bytes: 20_000, record_bytes: 20_000, ..fetched(1) },
+                INITIAL_BYTES,
+            ),
+            (FetchSample::default(), fetched(1), INITIAL_BYTES),
         ] {
             let mut size = FetchSize::new(INITIAL_BYTES, true);
 

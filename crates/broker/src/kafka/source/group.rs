@@ -1,7 +1,7 @@
 //! librdkafka's callbacks for a Kafka source: rebalances, commits, statistics, errors and the log. They run on the
 //! thread of the group *member* (`member.rs`) while it polls its *client*, a librdkafka consumer.
 //!
-//! The callbacks record what they learn in a `Session`, on which the member's loop acts. Most problems are
+//! The callbacks record what they learn in a `GroupSession`, on which the member's loop acts. Most problems are
 //! solved by setting `rejoin`: the loop then replaces the client with a new one, which starts at the
 //! committed offsets.
 //!
@@ -22,8 +22,8 @@ use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
 use rdkafka::types::RDKafkaRespErr;
 use rdkafka::{ClientContext, Offset, Statistics, TopicPartitionList};
 
-use super::fetch_size::Sample;
-use super::{Shared, SourceOptions};
+use super::fetch_size::FetchSample;
+use super::{SharedKafkaSource, SourceOptions};
 use crate::kafka::connection::{ClientLog, read_token};
 
 /// How long a revocation waits for the transactions in progress. The new owner skips a later one as a duplicate.
@@ -43,7 +43,7 @@ const NO_TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAAAA";
 
 /// The state of one client, from joining the group until leaving it.
 #[derive(Debug, Default)]
-pub(super) struct Session {
+pub(super) struct GroupSession {
     /// The id of the topic that the positions refer to.
     pub topic_id: Option<String>,
     /// The id of a new topic that has replaced it.
@@ -57,7 +57,7 @@ pub(super) struct Session {
     /// Whether the partitions are paused. `None` after an assignment, because librdkafka remembers earlier pauses.
     pub paused: Option<bool>,
     /// librdkafka has stopped a partition whose read position no longer exists. The error does not name the
-    /// partition, so `Member::find_lost_records` must check all of them.
+    /// partition, so `GroupClient::find_lost_records` must check all of them.
     pub out_of_range: bool,
     /// The number of out-of-range errors, minus the number of partitions that were added to `lost`. If it stays
     /// positive, a position was invalid but is in range again, so the partition was truncated and rewritten.
@@ -65,30 +65,30 @@ pub(super) struct Session {
     /// The partitions whose read position is outside their stored offsets, each with its oldest stored offset.
     pub lost: BTreeMap<i32, i64>,
     /// The last statistics.
-    sample: Sample,
+    sample: FetchSample,
 }
 
 /// The context of one client, which receives librdkafka's callbacks.
 #[derive(Debug)]
-pub(super) struct Group {
-    pub shared: Arc<Shared>,
-    session: Mutex<Session>,
+pub(super) struct GroupContext {
+    pub shared: Arc<SharedKafkaSource>,
+    session: Mutex<GroupSession>,
     log: ClientLog,
     /// Identifies the credentials with which the client was created, to notice when they are renewed.
     credentials_hash: u64,
 }
 
-impl Group {
-    pub(super) fn new(shared: Arc<Shared>, topic_id: Option<String>) -> Self {
+impl GroupContext {
+    pub(super) fn new(shared: Arc<SharedKafkaSource>, topic_id: Option<String>) -> Self {
         Self {
             credentials_hash: shared.options.connect.credentials_hash(),
             shared,
-            session: Mutex::new(Session { topic_id, ..Session::default() }),
+            session: Mutex::new(GroupSession { topic_id, ..GroupSession::default() }),
             log: ClientLog::default(),
         }
     }
 
-    pub(super) fn session(&self) -> MutexGuard<'_, Session> {
+    pub(super) fn session(&self) -> MutexGuard<'_, GroupSession> {
         self.session.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -183,7 +183,7 @@ impl Group {
     }
 
     /// Has the client replaced if its fetches should have another size.
-    fn adapt_fetch_size(&self, sample: Sample) {
+    fn adapt_fetch_size(&self, sample: FetchSample) {
         let mut session = self.session();
         let before = std::mem::replace(&mut session.sample, sample);
         // A pause discards fetched records, which distorts the counters.
@@ -233,7 +233,7 @@ impl Group {
 }
 
 /// Returns the oldest offset of each partition, or nothing if a partition has no leader.
-fn first_offsets(client: &BaseConsumer<Group>, partitions: TopicPartitionList) -> Vec<Position> {
+fn first_offsets(client: &BaseConsumer<GroupContext>, partitions: TopicPartitionList) -> Vec<Position> {
     if partitions.count() == 0 {
         return Vec::new();
     }
@@ -248,7 +248,7 @@ fn first_offsets(client: &BaseConsumer<Group>, partitions: TopicPartitionList) -
 
 /// Returns what keeps the client from reading. librdkafka retries a lost connection or an unanswered join forever,
 /// and reports no error when it succeeds, so only its statistics tell whether such a problem lasts.
-fn blocking_reason(statistics: &Statistics, topic: &str, session: &Session) -> Option<String> {
+fn blocking_reason(statistics: &Statistics, topic: &str, session: &GroupSession) -> Option<String> {
     let group = statistics.cgrp.as_ref()?;
     if group.state != "up" {
         return Some("cannot reach its group's coordinator".into());
@@ -301,7 +301,7 @@ fn is_transient(code: Code) -> bool {
     )
 }
 
-impl ClientContext for Group {
+impl ClientContext for GroupContext {
     const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
 
     fn generate_oauth_token(&self, file: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
@@ -310,7 +310,7 @@ impl ClientContext for Group {
 
     /// Adapts the fetch size, and reports the source as failing once the client has been unable to read for too long.
     fn stats(&self, statistics: Statistics) {
-        self.adapt_fetch_size(Sample::of(&statistics));
+        self.adapt_fetch_size(FetchSample::of(&statistics));
         let mut session = self.session();
         let Some(obstacle) = blocking_reason(&statistics, &self.shared.options.topic, &session) else {
             session.blocked_since = None;
@@ -348,7 +348,7 @@ impl ClientContext for Group {
     }
 }
 
-impl ConsumerContext for Group {
+impl ConsumerContext for GroupContext {
     fn rebalance(&self, client: &BaseConsumer<Self>, event: RDKafkaRespErr, list: &mut TopicPartitionList) {
         let topic = &self.shared.options.topic;
         let group = &self.shared.options.group;

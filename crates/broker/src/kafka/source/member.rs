@@ -1,12 +1,12 @@
 //! The thread of a Kafka source. It polls the *client*, a librdkafka consumer, and queues the records for consign's
 //! consumer. It keeps polling while the handlers are slow, or Kafka would remove this member from its group.
 //!
-//! `Member::run` uses one client after another. With each, `consume` polls for records, commits the finished
+//! `GroupClient::run` uses one client after another. With each, `consume` polls for records, commits the finished
 //! offsets and checks for lost records, until the source closes or the session's `rejoin` flag asks for a new
 //! client.
 //!
-//! The [`Session`] is the state that this thread shares with the client's callbacks. A record is *finished* once it
-//! is acknowledged or filtered out. Records are *lost* if Kafka deleted them before they were read.
+//! The [`GroupSession`] is the state that this thread shares with the client's callbacks. A record is *finished*
+//! once it is acknowledged or filtered out. Records are *lost* if Kafka deleted them before they were read.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -20,8 +20,8 @@ use rdkafka::error::{KafkaError as ClientError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::BorrowedMessage;
 use rdkafka::{Message as _, Offset, TopicPartitionList};
 
-use super::group::{Group, Session};
-use super::{OnLostRecords, Shared, SourceOptions, Stage, record};
+use super::group::{GroupContext, GroupSession};
+use super::{OnLostRecords, SharedKafkaSource, SourceOptions, SourceStage, record};
 use crate::kafka::KafkaError;
 
 /// The longest wait in one poll, and so the longest delay before a resume or a close.
@@ -37,14 +37,14 @@ const RECOVERED_AFTER: Duration = Duration::from_secs(5);
 const POLL_INTERVAL_MIN: Duration = Duration::from_secs(6);
 
 /// One client, from joining the group until leaving it.
-pub(super) struct Member {
-    client: BaseConsumer<Group>,
-    shared: Arc<Shared>,
+pub(super) struct GroupClient {
+    client: BaseConsumer<GroupContext>,
+    shared: Arc<SharedKafkaSource>,
 }
 
-impl Member {
+impl GroupClient {
     /// Creates a client. `topic_id` is the topic's id as the previous client knew it.
-    pub(super) fn new(shared: &Arc<Shared>, topic_id: Option<String>) -> Result<Self, KafkaError> {
+    pub(super) fn new(shared: &Arc<SharedKafkaSource>, topic_id: Option<String>) -> Result<Self, KafkaError> {
         let SourceOptions { connect, group, session_timeout, .. } = &shared.options;
         let fetch_bytes = shared.state().fetch_size.bytes();
         // Adapting the fetch size takes two samples of the statistics, so ask for them more often (in
@@ -81,10 +81,10 @@ impl Member {
             .set("topic.metadata.refresh.interval.ms", "5000")
             .set("metadata.max.age.ms", "900000")
             .set("statistics.interval.ms", statistics_interval)
-            // For the topic's id: see `Group::log`.
+            // For the topic's id: see `GroupContext::log`.
             .set("debug", "metadata")
             .set_log_level(RDKafkaLogLevel::Debug)
-            .create_with_context(Group::new(Arc::clone(shared), topic_id))
+            .create_with_context(GroupContext::new(Arc::clone(shared), topic_id))
             .map_err(|error| KafkaError::failed("create the consumer", &error))?;
         Ok(Self { client, shared: Arc::clone(shared) })
     }
@@ -114,18 +114,18 @@ impl Member {
             }
             // A new fetch size needs a new client too, but is no failure, so it needs no backoff.
             if !is_resized {
-                shared.wait_while(delay, |state| state.stage != Stage::Closed);
+                shared.wait_while(delay, |state| state.stage != SourceStage::Closed);
                 delay = REJOIN_DELAY_MAX.min(2 * delay);
             }
 
-            if shared.state().stage == Stage::Closed {
+            if shared.state().stage == SourceStage::Closed {
                 return;
             }
             next = Self::new(&shared, topic_id.clone());
         }
     }
 
-    fn group(&self) -> &Group {
+    fn group(&self) -> &GroupContext {
         self.client.context()
     }
 
@@ -156,8 +156,9 @@ impl Member {
             }
             in_burst = received;
             if intake == Intake::Wait {
-                self.shared
-                    .wait_while(POLL_WAIT, |state| state.stage == Stage::Open && state.offsets.is_full());
+                self.shared.wait_while(POLL_WAIT, |state| {
+                    state.stage == SourceStage::Open && state.offsets.is_full()
+                });
             }
 
             if committed_at.elapsed() >= COMMIT_INTERVAL {
@@ -180,10 +181,10 @@ impl Member {
         let mut state = self.shared.state();
         let finished = |(partition, _): &(i32, _)| state.offsets.is_finished(*partition);
         match state.stage {
-            Stage::Closed => None,
-            Stage::Open if rejoin && state.offsets.positions().iter().all(finished) => None,
-            Stage::Open if !rejoin => Some(state.offsets.intake(self.shared.now())),
-            Stage::Open | Stage::Stopped => Some(Intake::Pause),
+            SourceStage::Closed => None,
+            SourceStage::Open if rejoin && state.offsets.positions().iter().all(finished) => None,
+            SourceStage::Open if !rejoin => Some(state.offsets.intake(self.shared.now())),
+            SourceStage::Open | SourceStage::Stopped => Some(Intake::Pause),
         }
     }
 
@@ -200,7 +201,7 @@ impl Member {
                 session.unexplained_errors += 1;
             }
             Some(Err(fatal @ ClientError::MessageConsumptionFatal(_))) => return Err(fatal),
-            // `Group::error` has handled it.
+            // `GroupContext::error` has handled it.
             Some(Err(_)) | None => {}
         }
         Ok(false)
@@ -271,7 +272,7 @@ impl Member {
         let SourceOptions { topic, group, on_lost_records, .. } = &self.shared.options;
         if matches!(
             *self.group().session(),
-            Session { out_of_range: false, .. } | Session { rejoin: true, .. }
+            GroupSession { out_of_range: false, .. } | GroupSession { rejoin: true, .. }
         ) {
             return Ok(());
         }

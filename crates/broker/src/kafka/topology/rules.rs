@@ -13,24 +13,24 @@ use crate::kafka::PartitionLag;
 const SECONDS_PER_DAY: u64 = 86_400;
 
 /// The settings of a topic or broker. Empty if the user may not describe them.
-pub(super) type Settings = BTreeMap<String, String>;
+pub(super) type ResourceSettings = BTreeMap<String, String>;
 
 /// A topic that exists.
 #[derive(Clone, Debug)]
-pub(super) struct Found {
-    pub partitions: Vec<Partition>,
-    pub settings: Settings,
+pub(super) struct FoundTopic {
+    pub partitions: Vec<FoundPartition>,
+    pub settings: ResourceSettings,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Partition {
+pub(super) struct FoundPartition {
     pub id: i32,
     pub has_leader: bool,
     pub replicas: usize,
     pub in_sync: usize,
 }
 
-impl Found {
+impl FoundTopic {
     /// Returns a numeric setting, unless it is unknown or -1, which means no limit.
     fn number(&self, name: &str) -> Option<u64> {
         self.settings.get(name)?.parse().ok()
@@ -54,7 +54,7 @@ impl Found {
     }
 
     /// Lists the first few partitions that have a problem.
-    fn list(&self, has_problem: impl Fn(&Partition) -> bool) -> Option<String> {
+    fn list(&self, has_problem: impl Fn(&FoundPartition) -> bool) -> Option<String> {
         list(self.partitions.iter().filter(|partition| has_problem(partition)).map(|partition| partition.id))
     }
 }
@@ -97,7 +97,7 @@ pub(super) fn partition_count(topic: &Topic, found: usize) -> Option<Finding> {
 
 /// Checks a topic's availability, durability and retention. `declared` is `None` if the topic is only
 /// consumed.
-pub(super) fn topic(name: &str, declared: Option<&Topic>, found: &Found) -> Vec<Finding> {
+pub(super) fn topic(name: &str, declared: Option<&Topic>, found: &FoundTopic) -> Vec<Finding> {
     let subject = format!("topic {name:?}");
     let error = |code, text: &str, fix: &str| Finding::error(code, &subject, text, fix);
     let warning = |code, text: &str, fix: &str| Finding::warning(code, &subject, text, fix);
@@ -163,7 +163,7 @@ pub(super) fn topic(name: &str, declared: Option<&Topic>, found: &Found) -> Vec<
 }
 
 /// Reports the number of brokers, and warns if they create topics automatically.
-pub(super) fn broker(subject: &str, brokers: usize, settings: &Settings) -> Vec<Finding> {
+pub(super) fn broker(subject: &str, brokers: usize, settings: &ResourceSettings) -> Vec<Finding> {
     let mut findings = vec![Finding::fine("broker", subject, format!("brokers that answer: {brokers}"))];
     if settings.get("auto.create.topics.enable").is_some_and(|value| value == "true") {
         let text =
@@ -179,7 +179,11 @@ pub(super) fn broker(subject: &str, brokers: usize, settings: &Settings) -> Vec<
 }
 
 /// Checks the settings of a group's topic against the group's markers and dead-letter topics.
-pub(super) fn group(group: &Group, found: &Found, topics: &BTreeMap<String, Found>) -> Vec<Finding> {
+pub(super) fn group(
+    group: &Group,
+    found: &FoundTopic,
+    topics: &BTreeMap<String, FoundTopic>,
+) -> Vec<Finding> {
     let subject = format!("group {:?}", group.name);
     let topic = &group.topic;
 
@@ -261,9 +265,10 @@ mod tests {
     /// Returns the problems of a topic with two partitions and a group. The settings also apply to the broker.
     fn problems((replicas, in_sync): (usize, usize), settings: &str) -> Vec<Finding> {
         let pairs = settings.split([' ', ',', '`']).filter_map(|pair| pair.split_once('='));
-        let settings: Settings = pairs.map(|(name, value)| (name.into(), value.into())).collect();
-        let partitions = [0, 1].map(|id| Partition { id, has_leader: in_sync > 0, replicas, in_sync }).into();
-        let found = Found { partitions, settings };
+        let settings: ResourceSettings = pairs.map(|(name, value)| (name.into(), value.into())).collect();
+        let partitions =
+            [0, 1].map(|id| FoundPartition { id, has_leader: in_sync > 0, replicas, in_sync }).into();
+        let found = FoundTopic { partitions, settings };
         let reader =
             Group { markers_kept: Some(Duration::from_secs(8 * SECONDS_PER_DAY)), ..Group::new("g", "t") };
         let findings = [

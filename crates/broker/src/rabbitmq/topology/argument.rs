@@ -6,10 +6,10 @@ use consign_amqp::FieldValue;
 use consign_core::declared::nearest_name;
 
 use super::queue::{DELIVERY_LIMIT, DeadLetterStrategy, Overflow, Queue, QueueKind};
-use crate::rabbitmq::server::Server;
+use crate::rabbitmq::server::ServerRelease;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ValueType {
+enum ArgumentType {
     Number,
     Text,
     Bool,
@@ -18,11 +18,11 @@ enum ValueType {
 /// The oldest RabbitMQ version that consign supports.
 const OLDEST: (u32, u32) = (3, 10);
 
-pub(super) struct Argument {
+pub(super) struct QueueArgument {
     pub name: &'static str,
     /// The equivalent key in consign's config.
     pub key: Option<&'static str>,
-    value_type: ValueType,
+    value_type: ArgumentType,
     /// The queue types that support the argument, each with the first version that does.
     supported_by: &'static [(QueueKind, (u32, u32))],
 }
@@ -30,10 +30,10 @@ pub(super) struct Argument {
 const fn argument(
     name: &'static str,
     key: Option<&'static str>,
-    value_type: ValueType,
+    value_type: ArgumentType,
     supported_by: &'static [(QueueKind, (u32, u32))],
-) -> Argument {
-    Argument { name, key, value_type, supported_by }
+) -> QueueArgument {
+    QueueArgument { name, key, value_type, supported_by }
 }
 
 const CLASSIC: (QueueKind, (u32, u32)) = (QueueKind::Classic, OLDEST);
@@ -41,54 +41,59 @@ const QUORUM: (QueueKind, (u32, u32)) = (QueueKind::Quorum, OLDEST);
 const STREAM: (QueueKind, (u32, u32)) = (QueueKind::Stream, OLDEST);
 const QUORUM_4_3: (QueueKind, (u32, u32)) = (QueueKind::Quorum, (4, 3));
 
-const ARGUMENTS: [Argument; 28] = [
-    argument("x-queue-type", Some("type"), ValueType::Text, &[CLASSIC, QUORUM, STREAM]),
-    argument("x-dead-letter-exchange", Some("dead_letter_exchange"), ValueType::Text, &[CLASSIC, QUORUM]),
-    argument("x-dead-letter-routing-key", Some("dead_letter_key"), ValueType::Text, &[CLASSIC, QUORUM]),
-    argument("x-dead-letter-strategy", Some("dead_letter_strategy"), ValueType::Text, &[QUORUM]),
-    argument("x-single-active-consumer", Some("single_active_consumer"), ValueType::Bool, &[CLASSIC, QUORUM]),
-    argument(DELIVERY_LIMIT, Some("delivery_limit"), ValueType::Number, &[QUORUM]),
-    argument("x-max-length", Some("max_length"), ValueType::Number, &[CLASSIC, QUORUM]),
-    argument("x-max-length-bytes", None, ValueType::Number, &[CLASSIC, QUORUM, STREAM]),
-    argument("x-overflow", Some("overflow"), ValueType::Text, &[CLASSIC, QUORUM]),
-    argument("x-expires", None, ValueType::Number, &[CLASSIC, QUORUM]),
-    argument("x-message-ttl", None, ValueType::Number, &[CLASSIC, QUORUM]),
-    argument("x-max-priority", None, ValueType::Number, &[CLASSIC]),
-    argument("x-queue-mode", None, ValueType::Text, &[CLASSIC]),
-    argument("x-queue-version", None, ValueType::Number, &[CLASSIC]),
-    argument("x-queue-master-locator", None, ValueType::Text, &[CLASSIC]),
+const ARGUMENTS: [QueueArgument; 28] = [
+    argument("x-queue-type", Some("type"), ArgumentType::Text, &[CLASSIC, QUORUM, STREAM]),
+    argument("x-dead-letter-exchange", Some("dead_letter_exchange"), ArgumentType::Text, &[CLASSIC, QUORUM]),
+    argument("x-dead-letter-routing-key", Some("dead_letter_key"), ArgumentType::Text, &[CLASSIC, QUORUM]),
+    argument("x-dead-letter-strategy", Some("dead_letter_strategy"), ArgumentType::Text, &[QUORUM]),
+    argument(
+        "x-single-active-consumer",
+        Some("single_active_consumer"),
+        ArgumentType::Bool,
+        &[CLASSIC, QUORUM],
+    ),
+    argument(DELIVERY_LIMIT, Some("delivery_limit"), ArgumentType::Number, &[QUORUM]),
+    argument("x-max-length", Some("max_length"), ArgumentType::Number, &[CLASSIC, QUORUM]),
+    argument("x-max-length-bytes", None, ArgumentType::Number, &[CLASSIC, QUORUM, STREAM]),
+    argument("x-overflow", Some("overflow"), ArgumentType::Text, &[CLASSIC, QUORUM]),
+    argument("x-expires", None, ArgumentType::Number, &[CLASSIC, QUORUM]),
+    argument("x-message-ttl", None, ArgumentType::Number, &[CLASSIC, QUORUM]),
+    argument("x-max-priority", None, ArgumentType::Number, &[CLASSIC]),
+    argument("x-queue-mode", None, ArgumentType::Text, &[CLASSIC]),
+    argument("x-queue-version", None, ArgumentType::Number, &[CLASSIC]),
+    argument("x-queue-master-locator", None, ArgumentType::Text, &[CLASSIC]),
     argument(
         "x-queue-leader-locator",
         None,
-        ValueType::Text,
+        ArgumentType::Text,
         &[(QueueKind::Classic, (4, 0)), QUORUM, STREAM],
     ),
-    argument("x-quorum-initial-group-size", None, ValueType::Number, &[QUORUM]),
-    argument("x-max-in-memory-length", None, ValueType::Number, &[QUORUM]),
-    argument("x-max-in-memory-bytes", None, ValueType::Number, &[QUORUM]),
-    argument("x-consumer-timeout", None, ValueType::Number, &[QUORUM_4_3]),
-    argument("x-consumer-disconnected-timeout", None, ValueType::Number, &[QUORUM_4_3]),
-    argument("x-delayed-retry-type", None, ValueType::Text, &[QUORUM_4_3]),
-    argument("x-delayed-retry-min", None, ValueType::Number, &[QUORUM_4_3]),
-    argument("x-delayed-retry-max", None, ValueType::Number, &[QUORUM_4_3]),
-    argument("x-max-age", None, ValueType::Text, &[STREAM]),
-    argument("x-stream-max-segment-size-bytes", None, ValueType::Number, &[STREAM]),
-    argument("x-stream-filter-size-bytes", None, ValueType::Number, &[STREAM]),
-    argument("x-initial-cluster-size", None, ValueType::Number, &[STREAM]),
+    argument("x-quorum-initial-group-size", None, ArgumentType::Number, &[QUORUM]),
+    argument("x-max-in-memory-length", None, ArgumentType::Number, &[QUORUM]),
+    argument("x-max-in-memory-bytes", None, ArgumentType::Number, &[QUORUM]),
+    argument("x-consumer-timeout", None, ArgumentType::Number, &[QUORUM_4_3]),
+    argument("x-consumer-disconnected-timeout", None, ArgumentType::Number, &[QUORUM_4_3]),
+    argument("x-delayed-retry-type", None, ArgumentType::Text, &[QUORUM_4_3]),
+    argument("x-delayed-retry-min", None, ArgumentType::Number, &[QUORUM_4_3]),
+    argument("x-delayed-retry-max", None, ArgumentType::Number, &[QUORUM_4_3]),
+    argument("x-max-age", None, ArgumentType::Text, &[STREAM]),
+    argument("x-stream-max-segment-size-bytes", None, ArgumentType::Number, &[STREAM]),
+    argument("x-stream-filter-size-bytes", None, ArgumentType::Number, &[STREAM]),
+    argument("x-initial-cluster-size", None, ArgumentType::Number, &[STREAM]),
 ];
 
-pub(super) fn known(name: &str) -> Option<&'static Argument> {
+pub(super) fn known(name: &str) -> Option<&'static QueueArgument> {
     ARGUMENTS.iter().find(|argument| argument.name == name)
 }
 
-impl Argument {
+impl QueueArgument {
     /// Returns whether any version supports the argument for this queue type.
     pub fn is_for(&self, kind: QueueKind) -> bool {
         self.supported_by.iter().any(|(supported, _)| *supported == kind)
     }
 
     /// Returns the first version that supports the argument for this queue type, if `server` is older.
-    pub fn missing_until(&self, kind: QueueKind, server: &Server) -> Option<(u32, u32)> {
+    pub fn missing_until(&self, kind: QueueKind, server: &ServerRelease) -> Option<(u32, u32)> {
         let since = self.supported_by.iter().find(|(supported, _)| *supported == kind)?.1;
         (!server.is_at_least(since.0, since.1)).then_some(since)
     }
@@ -96,16 +101,16 @@ impl Argument {
     /// Formats a value from a broker error as a TOML value.
     pub fn to_toml(&self, value: &str) -> String {
         match self.value_type {
-            ValueType::Text => format!("{value:?}"),
-            ValueType::Number | ValueType::Bool => value.to_owned(),
+            ArgumentType::Text => format!("{value:?}"),
+            ArgumentType::Number | ArgumentType::Bool => value.to_owned(),
         }
     }
 
     fn fits(&self, value: &FieldValue) -> bool {
         match self.value_type {
-            ValueType::Number => value.as_int().is_some(),
-            ValueType::Text => value.as_text().is_some(),
-            ValueType::Bool => value.as_bool().is_some(),
+            ArgumentType::Number => value.as_int().is_some(),
+            ArgumentType::Text => value.as_text().is_some(),
+            ArgumentType::Bool => value.as_bool().is_some(),
         }
     }
 }
@@ -132,9 +137,9 @@ impl Queue {
 
         if !argument.fits(&value) {
             let example = match argument.value_type {
-                ValueType::Number => "a whole number without quotes",
-                ValueType::Text => "a string in quotes",
-                ValueType::Bool => "true or false without quotes",
+                ArgumentType::Number => "a whole number without quotes",
+                ArgumentType::Text => "a string in quotes",
+                ArgumentType::Bool => "true or false without quotes",
             };
             return Err(format!("{name} has the wrong type: use {example}"));
         }

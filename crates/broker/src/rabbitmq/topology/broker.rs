@@ -2,7 +2,7 @@
 //! connection, so both are reopened as needed.
 //!
 //! AMQP cannot read an object's settings. To compare them, the topology check declares an existing object again:
-//! RabbitMQ accepts an equal declaration, and otherwise names a [`Difference`] in its error. A *passive*
+//! RabbitMQ accepts an equal declaration, and otherwise names an [`ArgumentDifference`] in its error. A *passive*
 //! declaration only tests whether the object exists.
 
 use consign_amqp::{
@@ -12,11 +12,11 @@ use consign_amqp::{
 use consign_socket::internal::lookup::{self, Tries};
 use tokio::time::timeout;
 
-use super::difference::Difference;
+use super::difference::ArgumentDifference;
 use super::{Exchange, ExchangeKind, Queue, TopologyError};
 use crate::rabbitmq::connection::with_causes;
 use crate::rabbitmq::outcome::caused_by_request;
-use crate::rabbitmq::server::Server;
+use crate::rabbitmq::server::ServerRelease;
 
 /// An exchange that every virtual host has.
 const BUILT_IN_EXCHANGE: &str = "amq.direct";
@@ -26,26 +26,26 @@ pub(super) const BINDING: &str = "the binding";
 
 /// How a queue or exchange on the broker compares with its declaration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Compared {
+pub(super) enum DeclarationMatch {
     Same,
     Missing,
-    Differs(Difference),
+    Differs(ArgumentDifference),
     Refused { code: u16, text: String },
 }
 
 /// A connection for declarations.
-pub(super) struct Broker {
+pub(super) struct TopologyClient {
     options: ConnectOptions,
     connection: Connection,
     channel: Option<Channel>,
 }
 
 /// The AMQP reply code and text with which the broker rejected a call.
-pub(super) type Refusal = (u16, String);
+pub(super) type BrokerRefusal = (u16, String);
 /// The result of a call. The outer error means that the broker is unavailable.
-pub(super) type Answer<T> = Result<Result<T, Refusal>, TopologyError>;
+pub(super) type BrokerAnswer<T> = Result<Result<T, BrokerRefusal>, TopologyError>;
 
-impl Broker {
+impl TopologyClient {
     pub async fn open(connect: &ConnectOptions) -> Result<Self, ConnectError> {
         let mut options = connect.clone();
         options.connection_name.get_or_insert_with(|| "consign topology".to_owned());
@@ -53,8 +53,8 @@ impl Broker {
         Ok(Self { options, connection, channel: None })
     }
 
-    pub fn server(&self) -> Server {
-        Server::new(self.connection.server())
+    pub fn server(&self) -> ServerRelease {
+        ServerRelease::new(self.connection.server())
     }
 
     pub async fn declare_exchange(
@@ -77,12 +77,16 @@ impl Broker {
 
     /// Declares a queue. The broker treats an explicit default and an absent argument as different, so if
     /// that is the only mismatch, the declaration is retried without the argument.
-    async fn declare_equivalent_queue(&mut self, name: &str, declaration: &QueueDeclaration) -> Answer<()> {
+    async fn declare_equivalent_queue(
+        &mut self,
+        name: &str,
+        declaration: &QueueDeclaration,
+    ) -> BrokerAnswer<()> {
         let mut declaration = declaration.clone();
         loop {
             let answer = self.call(async |channel| channel.queue_declare(name, &declaration).await).await?;
             let Err((code, text)) = answer else { return Ok(Ok(())) };
-            match Difference::read(&text).filter(Difference::is_a_default) {
+            match ArgumentDifference::read(&text).filter(ArgumentDifference::is_a_default) {
                 Some(default) if declaration.arguments.remove(&default.argument).is_some() => {}
                 _ => return Ok(Err((code, text))),
             }
@@ -102,7 +106,7 @@ impl Broker {
         answer.map_err(|refusal| refused(subject(), refusal))
     }
 
-    pub async fn queue(&mut self, name: &str) -> Answer<QueueStatus> {
+    pub async fn queue(&mut self, name: &str) -> BrokerAnswer<QueueStatus> {
         self.call(async |channel| channel.queue_declare_passive(name).await).await
     }
 
@@ -117,7 +121,7 @@ impl Broker {
     }
 
     /// Checks existence passively first, so that comparing never creates the exchange.
-    pub async fn compare_exchange(&mut self, exchange: &Exchange) -> Result<Compared, TopologyError> {
+    pub async fn compare_exchange(&mut self, exchange: &Exchange) -> Result<DeclarationMatch, TopologyError> {
         let name = &exchange.name;
         let declaration = exchange.declaration();
         let existing = self.call(async |channel| channel.exchange_declare_passive(name).await).await?;
@@ -130,7 +134,11 @@ impl Broker {
     }
 
     /// Checks existence passively first, so that comparing never creates the queue.
-    pub async fn compare_queue(&mut self, queue: &Queue, server: &Server) -> Result<Compared, TopologyError> {
+    pub async fn compare_queue(
+        &mut self,
+        queue: &Queue,
+        server: &ServerRelease,
+    ) -> Result<DeclarationMatch, TopologyError> {
         let name = &queue.name;
         let existing = self.queue(name).await?;
         if existing.is_err() || queue.external {
@@ -153,7 +161,7 @@ impl Broker {
     async fn call<T>(
         &mut self,
         call: impl AsyncFnOnce(&Channel) -> Result<T, ChannelError> + Copy,
-    ) -> Answer<T> {
+    ) -> BrokerAnswer<T> {
         let mut tries = Tries::start();
         loop {
             let Ok(answer) = timeout(tries.remaining(), Box::pin(self.call_once(call))).await else {
@@ -170,7 +178,7 @@ impl Broker {
     async fn call_once<T>(
         &mut self,
         call: impl AsyncFnOnce(&Channel) -> Result<T, ChannelError>,
-    ) -> Answer<T> {
+    ) -> BrokerAnswer<T> {
         let unavailable = |error: ChannelError| TopologyError::Unavailable(error.to_string());
         if !self.connection.is_open() {
             self.connection = Connection::open(&self.options).await.map_err(|error| unreachable(&error))?;
@@ -230,20 +238,20 @@ pub(super) fn unreachable(error: &ConnectError) -> TopologyError {
 
 /// Interprets the answer to a declaration. Code 404 does not always mean missing: the broker also returns it
 /// for a crashed queue or one whose node is down (`priv_absent` in `rabbit_amqqueue.erl`).
-pub(super) fn compare_refusal(answer: Result<(), Refusal>) -> Compared {
-    let Err((code, text)) = answer else { return Compared::Same };
-    match Difference::read(&text) {
-        Some(difference) => Compared::Differs(difference),
+pub(super) fn compare_refusal(answer: Result<(), BrokerRefusal>) -> DeclarationMatch {
+    let Err((code, text)) = answer else { return DeclarationMatch::Same };
+    match ArgumentDifference::read(&text) {
+        Some(difference) => DeclarationMatch::Differs(difference),
         None if code == 404 && (text.contains("no queue '") || text.contains("no exchange '")) => {
-            Compared::Missing
+            DeclarationMatch::Missing
         }
-        None => Compared::Refused { code, text },
+        None => DeclarationMatch::Refused { code, text },
     }
 }
 
-fn refused(subject: String, (code, text): Refusal) -> TopologyError {
-    match Difference::read(&text) {
-        Some(Difference { argument, wanted, found }) => {
+fn refused(subject: String, (code, text): BrokerRefusal) -> TopologyError {
+    match ArgumentDifference::read(&text) {
+        Some(ArgumentDifference { argument, wanted, found }) => {
             TopologyError::Differs { subject, argument, wanted, found }
         }
         None => TopologyError::Refused { subject, code, text },
@@ -266,10 +274,10 @@ mod tests {
             "failed to perform operation on queue 'q' in vhost '/' due to timeout",
         ] {
             assert!(
-                matches!(answer(existing), Compared::Refused { code: 404, text } if text.contains(existing))
+                matches!(answer(existing), DeclarationMatch::Refused { code: 404, text } if text.contains(existing))
             );
         }
-        assert_eq!(answer("no queue 'q' in vhost '/'"), Compared::Missing);
-        assert_eq!(answer("no exchange 'x' in vhost '/'"), Compared::Missing);
+        assert_eq!(answer("no queue 'q' in vhost '/'"), DeclarationMatch::Missing);
+        assert_eq!(answer("no exchange 'x' in vhost '/'"), DeclarationMatch::Missing);
     }
 }

@@ -2,14 +2,16 @@
 
 use consign_amqp::{ConnectOptions, QueueStatus};
 
-use super::broker::{Answer, Broker, Compared, Refusal, compare_refusal, unreachable};
+use super::broker::{
+    BrokerAnswer, BrokerRefusal, DeclarationMatch, TopologyClient, compare_refusal, unreachable,
+};
 use super::{ACCESS_REFUSED, RESOURCE_LOCKED, TopologyError};
 use crate::internal::QueueRefusal;
 
 /// Queries the status of queues over its own persistent connection.
 pub struct QueueCounter {
     connect: ConnectOptions,
-    broker: Option<Broker>,
+    broker: Option<TopologyClient>,
 }
 
 impl QueueCounter {
@@ -28,20 +30,22 @@ impl QueueCounter {
         Ok(interpret(self.request_status(queue).await?)?)
     }
 
-    async fn request_status(&mut self, queue: &str) -> Answer<QueueStatus> {
+    async fn request_status(&mut self, queue: &str) -> BrokerAnswer<QueueStatus> {
         let broker = match &mut self.broker {
             Some(broker) => broker,
-            none => none.insert(Broker::open(&self.connect).await.map_err(|error| unreachable(&error))?),
+            none => {
+                none.insert(TopologyClient::open(&self.connect).await.map_err(|error| unreachable(&error))?)
+            }
         };
         broker.queue(queue).await
     }
 }
 
 /// Since RabbitMQ 4.2.6, a passive declaration needs a permission on the queue (rabbitmq/rabbitmq-server#16272).
-fn interpret(answer: Result<QueueStatus, Refusal>) -> Result<Option<QueueStatus>, QueueRefusal> {
+fn interpret(answer: Result<QueueStatus, BrokerRefusal>) -> Result<Option<QueueStatus>, QueueRefusal> {
     match answer {
         Ok(status) => Ok(Some(status)),
-        Err(refusal) if compare_refusal(Err(refusal.clone())) == Compared::Missing => Ok(None),
+        Err(refusal) if compare_refusal(Err(refusal.clone())) == DeclarationMatch::Missing => Ok(None),
         Err((ACCESS_REFUSED, text)) => {
             Err(QueueRefusal::Denied(format!("{text}; grant access with rabbitmqctl set_permissions")))
         }

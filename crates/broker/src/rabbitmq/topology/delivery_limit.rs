@@ -12,7 +12,7 @@ use consign_core::finding::Finding;
 use super::difference::with_redeclare;
 use super::queue::DELIVERY_LIMIT;
 use super::{Queue, QueueKind, Topology};
-use crate::rabbitmq::server::Server;
+use crate::rabbitmq::server::ServerRelease;
 
 /// The default delivery limit since RabbitMQ 4.0. Earlier versions have no default limit.
 const DEFAULT_FROM_4: i64 = 20;
@@ -21,7 +21,7 @@ const DEFAULT_FROM_4: i64 = 20;
 /// its arguments across broker upgrades, until it is deleted and declared again.
 pub(super) fn version_mismatch(
     queue: &Queue,
-    server: &Server,
+    server: &ServerRelease,
     argument: &str,
     found: &str,
 ) -> Option<Finding> {
@@ -69,7 +69,7 @@ enum OverLimit {
 }
 
 /// Reports the effective limit, and where messages go when they exceed it.
-pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, findings: &mut Vec<Finding>) {
+pub(super) fn judge(queue: &Queue, topology: &Topology, server: &ServerRelease, findings: &mut Vec<Finding>) {
     if queue.kind != QueueKind::Quorum {
         return;
     }
@@ -113,7 +113,7 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
 
 /// Checks that consign, which keeps a record, dead-letters a message before the broker does. The broker also
 /// counts deliveries that were requeued unprocessed after a shutdown or a lost connection.
-fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &Server) -> Finding {
+fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &ServerRelease) -> Finding {
     const FINE: &str = "attempts-below-delivery-limit";
     if server.nack_leaves_no_trace() {
         let text = "consign decides when to dead-letter a message: it requeues with basic.nack, which does not \
@@ -146,7 +146,7 @@ fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &Server)
 }
 
 /// Returns the limit that applies unless a policy sets a lower one, or `None` if there is no limit.
-fn effective_limit(queue: &Queue, server: &Server) -> Option<i64> {
+fn effective_limit(queue: &Queue, server: &ServerRelease) -> Option<i64> {
     let by_default = server.is_at_least(4, 0).then_some(DEFAULT_FROM_4);
     queue.declared_delivery_limit(server).or(by_default).filter(|limit| *limit >= 0)
 }
@@ -155,7 +155,7 @@ fn describe_limit_origin(queue: &Queue) -> &'static str {
     if queue.delivery_limit.is_some() { "its delivery_limit" } else { "the default since RabbitMQ 4.0" }
 }
 
-fn describe_what_counts(server: &Server) -> &'static str {
+fn describe_what_counts(server: &ServerRelease) -> &'static str {
     if server.nack_leaves_no_trace() {
         "rejects and lost connections count, nacks do not"
     } else {
@@ -176,7 +176,7 @@ fn holds_dead_letters(queue: &Queue, topology: &Topology) -> bool {
 }
 
 /// Follows the queue's dead-letter settings to find where a message goes when it exceeds the limit.
-fn over_limit(queue: &Queue, topology: &Topology, server: &Server) -> OverLimit {
+fn over_limit(queue: &Queue, topology: &Topology, server: &ServerRelease) -> OverLimit {
     let Some(exchange) = &queue.dead_letter_exchange else {
         let unlimited =
             if server.is_at_least(4, 0) { "set delivery_limit = -1" } else { "remove delivery_limit" };
@@ -247,7 +247,7 @@ mod tests {
         let info =
             ServerInfo { product: "RabbitMQ".into(), version: version.into(), ..ServerInfo::default() };
         let mut findings = Vec::new();
-        judge(&topology.queues[0], &topology, &Server::new(&info), &mut findings);
+        judge(&topology.queues[0], &topology, &ServerRelease::new(&info), &mut findings);
         findings
     }
 

@@ -9,7 +9,7 @@ use super::argument;
 /// An argument whose value in the topology (`wanted`) is not that on the broker (`found`). An absent argument
 /// has the value `none`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Difference {
+pub(super) struct ArgumentDifference {
     pub argument: String,
     pub wanted: String,
     pub found: String,
@@ -19,7 +19,7 @@ pub(super) struct Difference {
 const DEFAULTS: [(&str, &str); 3] =
     [("x-queue-type", "classic"), ("x-overflow", "drop-head"), ("x-dead-letter-strategy", "at-most-once")];
 
-impl Difference {
+impl ArgumentDifference {
     /// Parses `inequivalent arg 'durable' for queue 'q' in vhost '/': received 'true' but current is
     /// 'false'`, or the variant with `received the value 'x' of type 'longstr' but current is none`.
     pub fn read(text: &str) -> Option<Self> {
@@ -109,8 +109,8 @@ mod tests {
         let absent = "PRECONDITION_FAILED - inequivalent arg 'x-max-length' for queue 'q' in vhost '/': received the value '5' of type 'long' but current is none";
         let other = "PRECONDITION_FAILED - inequivalent arg 'x-overflow' for queue 'q' in vhost '/': received none but current is the value 'drop-head' of type 'longstr'";
         let read = |text| {
-            Difference::read(text)
-                .map(|Difference { argument, wanted, found }| [argument, wanted, found].join(" "))
+            ArgumentDifference::read(text)
+                .map(|ArgumentDifference { argument, wanted, found }| [argument, wanted, found].join(" "))
         };
 
         assert_eq!(read(flag).as_deref(), Some("durable true false"));

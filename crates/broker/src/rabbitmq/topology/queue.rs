@@ -2,7 +2,7 @@
 
 use consign_amqp::{FieldTable, FieldValue, QueueDeclaration};
 
-use crate::rabbitmq::server::Server;
+use crate::rabbitmq::server::ServerRelease;
 
 pub(super) const DELIVERY_LIMIT: &str = "x-delivery-limit";
 
@@ -178,11 +178,11 @@ impl Queue {
     ///
     /// "No limit" is a negative number since RabbitMQ 4.0, and an absent argument before. Older versions
     /// would treat -1 as exceeded on the first requeue (`return_one` in `rabbit_fifo.erl`).
-    pub(super) fn declared_delivery_limit(&self, server: &Server) -> Option<i64> {
+    pub(super) fn declared_delivery_limit(&self, server: &ServerRelease) -> Option<i64> {
         self.delivery_limit.filter(|limit| *limit >= 0 || server.is_at_least(4, 0))
     }
 
-    pub(super) fn declaration(&self, server: &Server) -> QueueDeclaration {
+    pub(super) fn declaration(&self, server: &ServerRelease) -> QueueDeclaration {
         QueueDeclaration {
             durable: self.durable,
             exclusive: false,

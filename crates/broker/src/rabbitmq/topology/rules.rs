@@ -10,11 +10,11 @@ use super::{
     DeadLetterStrategy, Exchange, ExchangeKind, Overflow, Queue, QueueKind, Topology, argument, bindings,
     delivery_limit,
 };
-use crate::rabbitmq::server::Server;
+use crate::rabbitmq::server::ServerRelease;
 
 /// Returns the findings about the server and about every exchange and queue that consign declares. Does no
 /// I/O.
-pub(super) fn judge(topology: &Topology, server: &Server) -> Vec<Finding> {
+pub(super) fn judge(topology: &Topology, server: &ServerRelease) -> Vec<Finding> {
     let mut findings = vec![judge_server(server)];
     for exchange in topology.exchanges.iter().filter(|exchange| !exchange.external) {
         judge_exchange(exchange, topology, &mut findings);
@@ -34,7 +34,7 @@ pub(super) fn judge(topology: &Topology, server: &Server) -> Vec<Finding> {
     findings
 }
 
-fn judge_server(server: &Server) -> Finding {
+fn judge_server(server: &ServerRelease) -> Finding {
     let subject = format!("{} {}", server.product, server.text);
     if server.product != "RabbitMQ" {
         return Finding::warning(
@@ -63,7 +63,7 @@ fn judge_server(server: &Server) -> Finding {
 }
 
 /// Notes a size above the broker's default. AMQP cannot show the actual limit, so this is not a warning.
-pub(super) fn judge_size(message_bytes: usize, server: &Server) -> Option<Finding> {
+pub(super) fn judge_size(message_bytes: usize, server: &ServerRelease) -> Option<Finding> {
     let by_default = server.message_bytes_max();
     (message_bytes > by_default).then(|| {
         Finding::fine(
@@ -111,7 +111,7 @@ fn judge_exchange(exchange: &Exchange, topology: &Topology, findings: &mut Vec<F
     }
 }
 
-fn judge_durability(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) {
+fn judge_durability(queue: &Queue, server: &ServerRelease, findings: &mut Vec<Finding>) {
     if !queue.durable {
         let refused = if server.is_at_least(4, 3) {
             ", and RabbitMQ 4.3 accepts it only if the deprecated feature transient_nonexcl_queues is \
@@ -137,7 +137,7 @@ fn judge_durability(queue: &Queue, server: &Server, findings: &mut Vec<Finding>)
     }
 }
 
-fn judge_replication(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) {
+fn judge_replication(queue: &Queue, server: &ServerRelease, findings: &mut Vec<Finding>) {
     findings.push(match queue.kind {
         QueueKind::Quorum => Finding::fine(
             "queue-replicated",
@@ -237,7 +237,7 @@ fn judge_overflow(queue: &Queue, topology: &Topology, findings: &mut Vec<Finding
 }
 
 /// Reports arguments that this broker version does not support yet, or no longer supports.
-fn judge_arguments(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) {
+fn judge_arguments(queue: &Queue, server: &ServerRelease, findings: &mut Vec<Finding>) {
     for (name, _) in queue.declared_arguments(queue.delivery_limit).iter() {
         let since = argument::known(name).and_then(|argument| argument.missing_until(queue.kind, server));
         if let Some((major, minor)) = since {
@@ -290,8 +290,8 @@ mod tests {
 
     use super::*;
 
-    fn server(version: &str) -> Server {
-        Server::new(&ServerInfo {
+    fn server(version: &str) -> ServerRelease {
+        ServerRelease::new(&ServerInfo {
             product: "RabbitMQ".into(),
             version: version.into(),
             ..ServerInfo::default()
@@ -460,7 +460,7 @@ mod tests {
 
     #[test]
     fn other_products_and_old_versions_are_warnings() {
-        let other = Server::new(&ServerInfo {
+        let other = ServerRelease::new(&ServerInfo {
             product: "LavinMQ".into(),
             version: "2.5.0".into(),
             ..ServerInfo::default()

@@ -21,7 +21,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::SourceOptions;
 use super::mapping::arrival;
 use super::start::StartCheck;
-use super::tracker::{Answer, Call, Limits, Request, Settlement, Ticket, Tracker};
+use super::tracker::{
+    Disposition, HandleAnswer, HandleCall, HandleRequest, MessageTicket, Tracker, TrackerLimits,
+};
 use crate::rocketmq::CONNECT_ADVICE;
 
 /// Long-poll duration, set to the proxy's minimum. Polls outlive a crashed consumer, and messages that they
@@ -54,7 +56,7 @@ const ACK_FAILURE_EXPIRES_AFTER: Duration = Duration::from_mins(1);
 
 /// State shared by a source, its receipts and its background task.
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct SharedTracker {
     tracker: Mutex<Tracker<Handle>>,
     origin: Instant,
     /// Notified when a message may be ready.
@@ -68,10 +70,10 @@ pub(super) struct Shared {
     pub failure: SourceFailure,
 }
 
-impl Shared {
+impl SharedTracker {
     pub fn new(options: &SourceOptions) -> Self {
         let SourceOptions { prefetch, invisible, ordered, .. } = *options;
-        let limits = Limits { prefetch: prefetch.get().into(), invisible, ordered };
+        let limits = TrackerLimits { prefetch: prefetch.get().into(), invisible, ordered };
         Self {
             tracker: Mutex::new(Tracker::new(limits)),
             origin: Instant::now(),
@@ -98,7 +100,7 @@ impl Shared {
     }
 
     /// Waits for the next message. Cancel safe.
-    pub async fn next(&self) -> (Ticket, consign_core::delivery::Message) {
+    pub async fn next(&self) -> (MessageTicket, consign_core::delivery::Message) {
         if self.tracker().record_demand() {
             self.work_added.notify_one();
         }
@@ -112,7 +114,7 @@ impl Shared {
     }
 
     /// Records the result of a delivery. Returns `false` if its handle has expired.
-    pub fn settle(&self, ticket: Ticket, settlement: Settlement) -> bool {
+    pub fn settle(&self, ticket: MessageTicket, settlement: Disposition) -> bool {
         let settled = self.tracker().settle(ticket, settlement, self.now());
         self.work_added.notify_one();
         // In an ordered group, the next message may now be ready.
@@ -134,7 +136,7 @@ impl Shared {
 }
 
 /// The results of one call, and the time at which it was sent.
-type Answered = (Vec<(Ticket, Request, Result<Answer<Handle>, HandleKept>)>, Instant);
+type Answered = (Vec<(MessageTicket, HandleRequest, Result<HandleAnswer<Handle>, HandleKept>)>, Instant);
 
 /// A finished receive call.
 struct Receive {
@@ -144,8 +146,8 @@ struct Receive {
     result: Result<Vec<Received>, CallError>,
 }
 
-pub(super) struct Driver {
-    shared: Arc<Shared>,
+pub(super) struct SourceDriver {
+    shared: Arc<SharedTracker>,
     consumer: Consumer,
     options: SourceOptions,
     settings: watch::Receiver<Option<GroupSettings>>,
@@ -169,8 +171,8 @@ pub(super) struct Driver {
     close_deadline: Option<Instant>,
 }
 
-impl Driver {
-    pub fn new(shared: Arc<Shared>, consumer: Consumer, options: SourceOptions) -> Self {
+impl SourceDriver {
+    pub fn new(shared: Arc<SharedTracker>, consumer: Consumer, options: SourceOptions) -> Self {
         let now = Instant::now();
         Self {
             settings: consumer.settings(),
@@ -394,7 +396,7 @@ impl Driver {
             if calls.is_empty() {
                 return;
             }
-            let acks = |call: &Call<Handle>| call.request == Request::Settle(Settlement::Ack);
+            let acks = |call: &HandleCall<Handle>| call.request == HandleRequest::Settle(Disposition::Ack);
             let (acks, others): (Vec<_>, Vec<_>) = calls.into_iter().partition(acks);
             if !acks.is_empty() {
                 self.calling.spawn(acknowledge(self.consumer.clone(), acks));
@@ -413,7 +415,7 @@ impl Driver {
         let now = self.shared.now();
         let mut tracker = self.shared.tracker();
         for (ticket, request, result) in answers {
-            if request == Request::Settle(Settlement::Ack) {
+            if request == HandleRequest::Settle(Disposition::Ack) {
                 // An expired handle concerns only its own message.
                 let error = result.as_ref().err().map(|kept| &kept.error);
                 let error = error.filter(|error| error.code() != Some(Code::INVALID_RECEIPT_HANDLE));
@@ -435,52 +437,57 @@ fn task_result<T>(task: Result<T, JoinError>) -> Option<T> {
     }
 }
 
-async fn acknowledge(consumer: Consumer, calls: Vec<Call<Handle>>) -> Answered {
+async fn acknowledge(consumer: Consumer, calls: Vec<HandleCall<Handle>>) -> Answered {
     let sent = Instant::now();
     let (tickets, handles): (Vec<_>, Vec<_>) =
         calls.into_iter().map(|call| (call.ticket, call.handle)).unzip();
     let results = consumer.ack_many(handles, sent + CALL_WAIT).await;
-    let answers = tickets
-        .into_iter()
-        .zip(results)
-        .map(|(ticket, result)| (ticket, Request::Settle(Settlement::Ack), result.map(|()| Answer::Done)));
+    let answers = tickets.into_iter().zip(results).map(|(ticket, result)| {
+        (ticket, HandleRequest::Settle(Disposition::Ack), result.map(|()| HandleAnswer::Done))
+    });
     (answers.collect(), sent)
 }
 
 /// Settles or extends one message.
-async fn settle_or_extend(consumer: Consumer, call: Call<Handle>, max_attempts: Option<u32>) -> Answered {
-    let Call { ticket, handle, request, attempt } = call;
+async fn settle_or_extend(
+    consumer: Consumer,
+    call: HandleCall<Handle>,
+    max_attempts: Option<u32>,
+) -> Answered {
+    let HandleCall { ticket, handle, request, attempt } = call;
     let sent = Instant::now();
     let deadline = sent + CALL_WAIT;
     let result = match request {
-        Request::Settle(Settlement::Ack) => consumer.ack(handle, deadline).await.map(|()| Answer::Done),
-        Request::Settle(Settlement::DeadLetter) => {
+        HandleRequest::Settle(Disposition::Ack) => {
+            consumer.ack(handle, deadline).await.map(|()| HandleAnswer::Done)
+        }
+        HandleRequest::Settle(Disposition::DeadLetter) => {
             let max_attempts = max_attempts.unwrap_or(attempt);
             let forwarded = consumer.forward_to_dead_letter(handle, attempt, max_attempts, deadline).await;
-            forwarded.map(|()| Answer::Done)
+            forwarded.map(|()| HandleAnswer::Done)
         }
-        Request::Settle(Settlement::Return(delay)) => {
-            consumer.change_invisible(handle, delay, deadline).await.map(|_| Answer::Done)
+        HandleRequest::Settle(Disposition::Return(delay)) => {
+            consumer.change_invisible(handle, delay, deadline).await.map(|_| HandleAnswer::Done)
         }
-        Request::Settle(Settlement::Release) => {
-            consumer.release(handle, deadline).await.map(|()| Answer::Done)
+        HandleRequest::Settle(Disposition::Release) => {
+            consumer.release(handle, deadline).await.map(|()| HandleAnswer::Done)
         }
-        Request::Extend(duration) => {
-            consumer.change_invisible(handle, duration, deadline).await.map(Answer::Extended)
+        HandleRequest::Extend(duration) => {
+            consumer.change_invisible(handle, duration, deadline).await.map(HandleAnswer::Extended)
         }
     };
     (vec![(ticket, request, result)], sent)
 }
 
 /// Classifies a failed call. Codes from 50000 are server errors, which are often temporary.
-fn classify(kept: HandleKept) -> Answer<Handle> {
+fn classify(kept: HandleKept) -> HandleAnswer<Handle> {
     const SERVER_ERROR_MIN: i32 = 50_000;
     let HandleKept { handle, error } = kept;
     tracing::debug!(message = handle.message_id(), %error, "cannot settle the message");
     match error.code() {
-        Some(Code::INVALID_RECEIPT_HANDLE) => Answer::Expired,
-        None | Some(Code::TOO_MANY_REQUESTS | Code::UNRECOGNIZED_CLIENT_TYPE) => Answer::Retry(handle),
-        Some(code) if code.number() >= SERVER_ERROR_MIN => Answer::Retry(handle),
-        Some(_) => Answer::Refused(handle),
+        Some(Code::INVALID_RECEIPT_HANDLE) => HandleAnswer::Expired,
+        None | Some(Code::TOO_MANY_REQUESTS | Code::UNRECOGNIZED_CLIENT_TYPE) => HandleAnswer::Retry(handle),
+        Some(code) if code.number() >= SERVER_ERROR_MIN => HandleAnswer::Retry(handle),
+        Some(_) => HandleAnswer::Refused(handle),
     }
 }

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use consign_core::delivery::Message;
 use consign_rocketmq::{Handle, Received};
 
-use super::tracker::Arrival;
+use super::tracker::ArrivedMessage;
 use crate::rocketmq::property::{EMPTY, EVENT_ID, EVENT_TYPE};
 
 const TRACE_PARENT: &str = "traceparent";
 
-pub(super) fn arrival(received: Received) -> Arrival<Handle> {
+pub(super) fn arrival(received: Received) -> ArrivedMessage<Handle> {
     let Received {
         topic,
         message_id,
@@ -31,7 +31,7 @@ pub(super) fn arrival(received: Received) -> Arrival<Handle> {
         Wire { topic, message_id, tag, body, undecodable, properties, trace_context, delivery_attempt };
     // Messages without a message group are ordered by their queue.
     let group = group.unwrap_or_else(|| format!("{broker}/{queue_id}"));
-    Arrival { message: wire.message(), group, handle }
+    ArrivedMessage { message: wire.message(), group, handle }
 }
 
 /// The fields of a received message that make up a `Message`.

@@ -44,7 +44,7 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
 const RETURN_TRIES: u32 = 3;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Limits {
+pub(super) struct TrackerLimits {
     /// Maximum number of unsettled messages.
     pub prefetch: usize,
     pub invisible: Duration,
@@ -54,11 +54,11 @@ pub(super) struct Limits {
 
 /// Identifies one received message within the tracker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Ticket(u64);
+pub(super) struct MessageTicket(u64);
 
 /// A received message. `H` is the broker's receipt handle, which every call about the message needs.
 #[derive(Debug)]
-pub(super) struct Arrival<H> {
+pub(super) struct ArrivedMessage<H> {
     pub message: Message,
     /// The ordering key: the message group, or the queue if the message has no group.
     pub group: String,
@@ -66,7 +66,7 @@ pub(super) struct Arrival<H> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Settlement {
+pub(super) enum Disposition {
     Ack,
     /// Move the message to the group's dead-letter topic.
     DeadLetter,
@@ -76,7 +76,7 @@ pub(super) enum Settlement {
     Release,
 }
 
-impl Settlement {
+impl Disposition {
     fn redelivers(self) -> bool {
         match self {
             Self::Return(_) | Self::Release => true,
@@ -86,25 +86,25 @@ impl Settlement {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Request {
-    Settle(Settlement),
+pub(super) enum HandleRequest {
+    Settle(Disposition),
     /// Keep the message invisible for this duration from now.
     Extend(Duration),
 }
 
 /// A call to make to the broker. The handle is returned with the answer.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Call<H> {
-    pub ticket: Ticket,
+pub(super) struct HandleCall<H> {
+    pub ticket: MessageTicket,
     pub handle: H,
-    pub request: Request,
+    pub request: HandleRequest,
     /// The delivery attempt, starting at 1.
     pub attempt: u32,
 }
 
 /// The result of a call. The variants that leave a usable handle return it.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Answer<H> {
+pub(super) enum HandleAnswer<H> {
     Done,
     /// The invisible time was extended, and only the new handle is valid.
     Extended(H),
@@ -118,10 +118,10 @@ pub(super) enum Answer<H> {
 
 /// The handle has expired, and the broker will redeliver the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Expired;
+pub(super) struct HandleExpired;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum MessageStage {
     /// Blocked by an earlier message of its message group.
     Waiting,
     Ready,
@@ -131,15 +131,15 @@ enum Stage {
     Paused(Monotonic),
     /// The result is decided, but the broker has not confirmed it yet.
     Settling {
-        settlement: Settlement,
+        settlement: Disposition,
         tries: u32,
         not_before: Monotonic,
     },
 }
 
 #[derive(Debug)]
-struct Entry<H> {
-    stage: Stage,
+struct TrackedMessage<H> {
+    stage: MessageStage,
     /// `None` while a call is using the handle.
     handle: Option<H>,
     /// Taken on delivery, except in an ordered group, which keeps it for local retries.
@@ -151,18 +151,18 @@ struct Entry<H> {
 
 #[derive(Debug)]
 pub(super) struct Tracker<H> {
-    limits: Limits,
-    entries: HashMap<Ticket, Entry<H>>,
+    limits: TrackerLimits,
+    entries: HashMap<MessageTicket, TrackedMessage<H>>,
     /// Prefetch slots reserved for pending receives.
     reserved: usize,
     next_ticket: u64,
-    ready: VecDeque<Ticket>,
+    ready: VecDeque<MessageTicket>,
     /// The messages of each message group in order. Used only in an ordered group.
-    message_groups: HashMap<String, VecDeque<Ticket>>,
+    message_groups: HashMap<String, VecDeque<MessageTicket>>,
     /// Messages that may need a call to the broker.
-    call_candidates: VecDeque<Ticket>,
+    call_candidates: VecDeque<MessageTicket>,
     /// When to check each message again. Outdated timers have no effect.
-    timers: BTreeSet<(Monotonic, Ticket)>,
+    timers: BTreeSet<(Monotonic, MessageTicket)>,
     /// Set when a ready message expired and the consumer has not requested one since. Receiving pauses,
     /// because each further expiry would use up a delivery attempt.
     demand_paused: bool,
@@ -170,7 +170,7 @@ pub(super) struct Tracker<H> {
 }
 
 impl<H> Tracker<H> {
-    pub fn new(limits: Limits) -> Self {
+    pub fn new(limits: TrackerLimits) -> Self {
         Self {
             limits,
             entries: HashMap::new(),
@@ -209,7 +209,7 @@ impl<H> Tracker<H> {
     pub fn received(
         &mut self,
         slots: usize,
-        arrivals: Vec<Arrival<H>>,
+        arrivals: Vec<ArrivedMessage<H>>,
         requested: Monotonic,
         now: Monotonic,
     ) {
@@ -221,19 +221,26 @@ impl<H> Tracker<H> {
 
     /// Starts tracking a message. It is ready at once, unless an earlier message of its message group is
     /// unsettled.
-    fn hold(&mut self, arrival: Arrival<H>, visibility: Visibility, now: Monotonic) {
-        let ticket = Ticket(self.next_ticket);
+    fn hold(&mut self, arrival: ArrivedMessage<H>, visibility: Visibility, now: Monotonic) {
+        let ticket = MessageTicket(self.next_ticket);
         self.next_ticket += 1;
-        let Arrival { message, group, handle } = arrival;
+        let ArrivedMessage { message, group, handle } = arrival;
         let mut first = true;
         if self.limits.ordered {
             let queue = self.message_groups.entry(group.clone()).or_default();
             first = queue.is_empty();
             queue.push_back(ticket);
         }
-        let stage = if first { Stage::Ready } else { Stage::Waiting };
+        let stage = if first { MessageStage::Ready } else { MessageStage::Waiting };
         let attempt = message.delivery_count;
-        let entry = Entry { stage, handle: Some(handle), message: Some(message), attempt, group, visibility };
+        let entry = TrackedMessage {
+            stage,
+            handle: Some(handle),
+            message: Some(message),
+            attempt,
+            group,
+            visibility,
+        };
         self.entries.insert(ticket, entry);
         if first {
             self.ready.push_back(ticket);
@@ -245,16 +252,16 @@ impl<H> Tracker<H> {
     }
 
     /// Returns the next message to deliver, skipping expired ones.
-    pub fn next(&mut self, now: Monotonic) -> Option<(Ticket, Message)> {
+    pub fn next(&mut self, now: Monotonic) -> Option<(MessageTicket, Message)> {
         while let Some(ticket) = self.ready.pop_front() {
             let ordered = self.limits.ordered;
             let Some(entry) = self.entries.get_mut(&ticket) else { continue };
-            if entry.stage != Stage::Ready {
+            if entry.stage != MessageStage::Ready {
                 continue;
             }
             if entry.visibility.certainly_held(now) {
                 let message = if ordered { entry.message.clone() } else { entry.message.take() };
-                entry.stage = Stage::Delivered;
+                entry.stage = MessageStage::Delivered;
                 return Some((ticket, message.expect("a ready message has not been delivered yet")));
             }
             self.abandon(ticket, now);
@@ -263,34 +270,42 @@ impl<H> Tracker<H> {
     }
 
     /// Records the result of a delivery, to be sent to the broker later. Fails if the handle has expired.
-    pub fn settle(&mut self, ticket: Ticket, settlement: Settlement, now: Monotonic) -> Result<(), Expired> {
-        let entry =
-            self.entries.get_mut(&ticket).filter(|entry| entry.stage == Stage::Delivered).ok_or(Expired)?;
+    pub fn settle(
+        &mut self,
+        ticket: MessageTicket,
+        settlement: Disposition,
+        now: Monotonic,
+    ) -> Result<(), HandleExpired> {
+        let entry = self
+            .entries
+            .get_mut(&ticket)
+            .filter(|entry| entry.stage == MessageStage::Delivered)
+            .ok_or(HandleExpired)?;
         if entry.visibility.certainly_expired(now) {
             if settlement.redelivers() {
                 self.abandon(ticket, now);
             } else {
                 self.remove(ticket);
             }
-            return Err(Expired);
+            return Err(HandleExpired);
         }
 
         match settlement {
             // A stopped consumer returns unprocessed messages without a delay. Failed messages have a delay.
-            Settlement::Return(Duration::ZERO) if self.stopped => {
-                self.begin_settling(ticket, Settlement::Release, now);
+            Disposition::Return(Duration::ZERO) if self.stopped => {
+                self.begin_settling(ticket, Disposition::Release, now);
             }
-            Settlement::Return(delay) if self.limits.ordered && !self.stopped => {
+            Disposition::Return(delay) if self.limits.ordered && !self.stopped => {
                 entry.attempt = entry.attempt.saturating_add(1);
                 if let Some(message) = &mut entry.message {
                     message.delivery_count = entry.attempt;
                     message.redelivered = true;
                 }
                 let until = now.plus(delay);
-                entry.stage = Stage::Paused(until);
+                entry.stage = MessageStage::Paused(until);
                 self.timers.insert((until, ticket));
             }
-            Settlement::Return(_) | Settlement::Release | Settlement::Ack | Settlement::DeadLetter => {
+            Disposition::Return(_) | Disposition::Release | Disposition::Ack | Disposition::DeadLetter => {
                 self.begin_settling(ticket, settlement, now);
             }
         }
@@ -303,7 +318,9 @@ impl<H> Tracker<H> {
         let mut unprocessed: Vec<_> = self
             .entries
             .iter()
-            .filter(|(_, entry)| !matches!(entry.stage, Stage::Delivered | Stage::Settling { .. }))
+            .filter(|(_, entry)| {
+                !matches!(entry.stage, MessageStage::Delivered | MessageStage::Settling { .. })
+            })
             .map(|(ticket, _)| *ticket)
             .collect();
         unprocessed.sort_unstable();
@@ -318,7 +335,7 @@ impl<H> Tracker<H> {
     }
 
     pub fn any_delivered(&self) -> bool {
-        self.entries.values().any(|entry| entry.stage == Stage::Delivered)
+        self.entries.values().any(|entry| entry.stage == MessageStage::Delivered)
     }
 
     /// Handles the timers that are due. The calls that they require wait for [`Tracker::calls`].
@@ -333,7 +350,7 @@ impl<H> Tracker<H> {
     }
 
     /// Runs the timers, and returns up to `limit` calls to make.
-    pub fn calls(&mut self, limit: usize, now: Monotonic) -> Vec<Call<H>> {
+    pub fn calls(&mut self, limit: usize, now: Monotonic) -> Vec<HandleCall<H>> {
         self.run_timers(now);
         let mut calls = Vec::new();
         while calls.len() < limit
@@ -352,38 +369,45 @@ impl<H> Tracker<H> {
     /// Records the answer to a call that was sent at `sent`.
     pub fn answered(
         &mut self,
-        ticket: Ticket,
-        request: Request,
-        answer: Answer<H>,
+        ticket: MessageTicket,
+        request: HandleRequest,
+        answer: HandleAnswer<H>,
         sent: Monotonic,
         now: Monotonic,
     ) {
         match request {
-            Request::Settle(settlement) => self.handle_settlement_answer(ticket, settlement, answer, now),
-            Request::Extend(duration) => self.handle_extension_answer(ticket, duration, answer, sent, now),
+            HandleRequest::Settle(settlement) => {
+                self.handle_settlement_answer(ticket, settlement, answer, now)
+            }
+            HandleRequest::Extend(duration) => {
+                self.handle_extension_answer(ticket, duration, answer, sent, now)
+            }
         }
     }
 
     /// Handles the answer to a settlement: forgets the message, or schedules another try.
     fn handle_settlement_answer(
         &mut self,
-        ticket: Ticket,
-        requested: Settlement,
-        answer: Answer<H>,
+        ticket: MessageTicket,
+        requested: Disposition,
+        answer: HandleAnswer<H>,
         now: Monotonic,
     ) {
         let Some(entry) = self.entries.get_mut(&ticket) else { return };
-        let Stage::Settling { settlement, tries, not_before } = &mut entry.stage else { return };
+        let MessageStage::Settling { settlement, tries, not_before } = &mut entry.stage else { return };
         let handle = match answer {
             // The dead letter is already recorded in the database, so a plain acknowledgement is enough.
-            Answer::Refused(handle) if requested == Settlement::DeadLetter => {
-                *settlement = Settlement::Ack;
+            HandleAnswer::Refused(handle) if requested == Disposition::DeadLetter => {
+                *settlement = Disposition::Ack;
                 handle
             }
-            Answer::Done | Answer::Expired | Answer::Extended(_) | Answer::Refused(_) => {
+            HandleAnswer::Done
+            | HandleAnswer::Expired
+            | HandleAnswer::Extended(_)
+            | HandleAnswer::Refused(_) => {
                 return self.remove(ticket);
             }
-            Answer::Retry(handle) => handle,
+            HandleAnswer::Retry(handle) => handle,
         };
         entry.handle = Some(handle);
 
@@ -403,48 +427,51 @@ impl<H> Tracker<H> {
     /// Handles the answer to an extension.
     fn handle_extension_answer(
         &mut self,
-        ticket: Ticket,
+        ticket: MessageTicket,
         duration: Duration,
-        answer: Answer<H>,
+        answer: HandleAnswer<H>,
         sent: Monotonic,
         now: Monotonic,
     ) {
         let Some(entry) = self.entries.get_mut(&ticket) else { return };
         match answer {
-            Answer::Extended(handle) => {
+            HandleAnswer::Extended(handle) => {
                 entry.handle = Some(handle);
                 entry.visibility.extend(sent, now, duration);
             }
-            Answer::Refused(handle) | Answer::Retry(handle) => {
+            HandleAnswer::Refused(handle) | HandleAnswer::Retry(handle) => {
                 entry.handle = Some(handle);
                 entry.visibility.not_extended(now);
             }
-            Answer::Expired | Answer::Done => entry.visibility.expire(now),
+            HandleAnswer::Expired | HandleAnswer::Done => entry.visibility.expire(now),
         }
         // A settlement may have been waiting for the handle, so the message is queued for a call too.
         self.schedule_timers(ticket);
         self.call_candidates.push_back(ticket);
     }
 
-    fn schedule_timers(&mut self, ticket: Ticket) {
+    fn schedule_timers(&mut self, ticket: MessageTicket) {
         let Some(entry) = self.entries.get(&ticket) else { return };
         self.timers.extend(entry.visibility.moments().map(|moment| (moment, ticket)));
     }
 
     /// Handles a message's timer, which may be outdated.
-    fn on_timer(&mut self, ticket: Ticket, now: Monotonic) {
+    fn on_timer(&mut self, ticket: MessageTicket, now: Monotonic) {
         let Some(entry) = self.entries.get_mut(&ticket) else { return };
         match entry.stage {
-            Stage::Settling { .. } => return self.call_candidates.push_back(ticket),
-            Stage::Paused(until) if until <= now => {
-                entry.stage = Stage::Ready;
+            MessageStage::Settling { .. } => return self.call_candidates.push_back(ticket),
+            MessageStage::Paused(until) if until <= now => {
+                entry.stage = MessageStage::Ready;
                 self.ready.push_back(ticket);
             }
-            Stage::Delivered | Stage::Paused(_) | Stage::Ready | Stage::Waiting => {}
+            MessageStage::Delivered
+            | MessageStage::Paused(_)
+            | MessageStage::Ready
+            | MessageStage::Waiting => {}
         }
         let entry = &self.entries[&ticket];
-        if entry.stage != Stage::Delivered && !entry.visibility.certainly_held(now) {
-            self.demand_paused |= entry.stage == Stage::Ready;
+        if entry.stage != MessageStage::Delivered && !entry.visibility.certainly_held(now) {
+            self.demand_paused |= entry.stage == MessageStage::Ready;
             return self.abandon(ticket, now);
         }
         if entry.visibility.wants_extension(now) {
@@ -453,57 +480,58 @@ impl<H> Tracker<H> {
     }
 
     /// Returns the call that a message needs now, if any, and moves its handle into that call.
-    fn call(&mut self, ticket: Ticket, now: Monotonic) -> Option<Call<H>> {
+    fn call(&mut self, ticket: MessageTicket, now: Monotonic) -> Option<HandleCall<H>> {
         let entry = self.entries.get_mut(&ticket)?;
         let request = match entry.stage {
-            Stage::Settling { not_before, .. } if not_before > now => return None,
-            Stage::Settling { settlement, .. } => Request::Settle(settlement),
-            _ if entry.visibility.wants_extension(now) => Request::Extend(entry.visibility.extension()),
+            MessageStage::Settling { not_before, .. } if not_before > now => return None,
+            MessageStage::Settling { settlement, .. } => HandleRequest::Settle(settlement),
+            _ if entry.visibility.wants_extension(now) => HandleRequest::Extend(entry.visibility.extension()),
             _ => return None,
         };
         let attempt = entry.attempt;
         let Some(handle) = entry.handle.take() else {
             // A pending extension has the handle. Its answer requeues this call, or the message expires.
-            if entry.visibility.certainly_expired(now) && matches!(request, Request::Settle(_)) {
+            if entry.visibility.certainly_expired(now) && matches!(request, HandleRequest::Settle(_)) {
                 self.remove(ticket);
             }
             return None;
         };
-        Some(Call { ticket, handle, request, attempt })
+        Some(HandleCall { ticket, handle, request, attempt })
     }
 
     /// Queues the settlement, and unblocks the group's next message unless this one will be redelivered.
-    fn begin_settling(&mut self, ticket: Ticket, settlement: Settlement, now: Monotonic) {
+    fn begin_settling(&mut self, ticket: MessageTicket, settlement: Disposition, now: Monotonic) {
         if settlement.redelivers() {
             self.release_successors(ticket, now);
         }
         self.leave_group(ticket);
         if let Some(entry) = self.entries.get_mut(&ticket) {
             entry.message = None;
-            entry.stage = Stage::Settling { settlement, tries: 0, not_before: now };
+            entry.stage = MessageStage::Settling { settlement, tries: 0, not_before: now };
             self.call_candidates.push_back(ticket);
         }
     }
 
     /// Queues the immediate return of an unprocessed message to the broker. Does not release its successors.
-    fn release(&mut self, ticket: Ticket, now: Monotonic) {
+    fn release(&mut self, ticket: MessageTicket, now: Monotonic) {
         self.leave_group(ticket);
         if let Some(entry) = self.entries.get_mut(&ticket) {
             entry.message = None;
-            entry.stage = Stage::Settling { settlement: Settlement::Release, tries: 0, not_before: now };
+            entry.stage =
+                MessageStage::Settling { settlement: Disposition::Release, tries: 0, not_before: now };
             self.call_candidates.push_back(ticket);
         }
     }
 
     /// Drops an unfinished message, which the broker will redeliver.
-    fn abandon(&mut self, ticket: Ticket, now: Monotonic) {
+    fn abandon(&mut self, ticket: MessageTicket, now: Monotonic) {
         self.release_successors(ticket, now);
         self.remove(ticket);
     }
 
     /// Releases the successors of an unfinished message so that they cannot overtake it. Messages received
     /// after it expired are kept, because its redelivery precedes them.
-    fn release_successors(&mut self, ticket: Ticket, now: Monotonic) {
+    fn release_successors(&mut self, ticket: MessageTicket, now: Monotonic) {
         let Some(entry) = self.entries.get(&ticket) else { return };
         let Some(queue) = self.message_groups.get(&entry.group) else { return };
         let expires = entry.visibility.held_until();
@@ -519,13 +547,13 @@ impl<H> Tracker<H> {
         }
     }
 
-    fn remove(&mut self, ticket: Ticket) {
+    fn remove(&mut self, ticket: MessageTicket) {
         self.leave_group(ticket);
         self.entries.remove(&ticket);
     }
 
     /// Removes a message from its message group and makes the next one ready.
-    fn leave_group(&mut self, ticket: Ticket) {
+    fn leave_group(&mut self, ticket: MessageTicket) {
         let Some(entry) = self.entries.get(&ticket) else { return };
         let Some(queue) = self.message_groups.get_mut(&entry.group) else { return };
         queue.retain(|other| *other != ticket);
@@ -534,9 +562,9 @@ impl<H> Tracker<H> {
             return;
         };
         if let Some(next) = self.entries.get_mut(&first)
-            && next.stage == Stage::Waiting
+            && next.stage == MessageStage::Waiting
         {
-            next.stage = Stage::Ready;
+            next.stage = MessageStage::Ready;
             self.ready.push_back(first);
         }
     }

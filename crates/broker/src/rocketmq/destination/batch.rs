@@ -1,7 +1,7 @@
 //! Batches messages by topic. There is no linger time: messages that arrive while all request slots are busy
 //! are sent together in the next request.
 //!
-//! The RocketMQ destination calls [`Batches::publish`] for each normal message. One *dispatcher* task collects the
+//! The RocketMQ destination calls [`ProxyBatches::publish`] for each normal message. One *dispatcher* task collects the
 //! messages, sends them to the proxy, and returns each outcome to its caller.
 
 use std::collections::{HashMap, VecDeque};
@@ -27,7 +27,7 @@ const BYTES_MAX: usize = 1024 * 1024;
 /// Capacity of the dispatcher's channel. Publishers wait when the channel is full.
 const WAITING_MAX: usize = 4096;
 
-struct Queued {
+struct QueuedMessage {
     message: Message,
     bytes: usize,
     deadline: Instant,
@@ -39,16 +39,16 @@ struct Queued {
 
 /// A handle to the dispatcher task. Dropping it cancels the task and its in-flight requests.
 #[derive(Debug)]
-pub(super) struct Batches {
-    sender: mpsc::Sender<Queued>,
+pub(super) struct ProxyBatches {
+    sender: mpsc::Sender<QueuedMessage>,
     _dispatcher: JoinSet<()>,
 }
 
-impl Batches {
+impl ProxyBatches {
     pub fn start(producer: Producer, accepted: Arc<[StoredStatus]>) -> Self {
         let (sender, waiting) = mpsc::channel(WAITING_MAX);
         let mut dispatcher = JoinSet::new();
-        dispatcher.spawn(Dispatcher { producer, accepted, backlog: Backlog::default() }.run(waiting));
+        dispatcher.spawn(ProxyDispatcher { producer, accepted, backlog: Backlog::default() }.run(waiting));
         Self { sender, _dispatcher: dispatcher }
     }
 
@@ -57,7 +57,7 @@ impl Batches {
         let taken = Arc::new(AtomicBool::new(false));
         let (answer, answered) = oneshot::channel();
         let bytes = size(&message);
-        let queued = Queued { message, bytes, deadline, taken: Arc::clone(&taken), answer };
+        let queued = QueuedMessage { message, bytes, deadline, taken: Arc::clone(&taken), answer };
         let exchange = async {
             if self.sender.send(queued).await.is_err() {
                 return refused("the destination is closed");
@@ -89,13 +89,13 @@ fn size(message: &Message) -> usize {
 /// The waiting messages by topic. Topics are served round-robin.
 #[derive(Default)]
 struct Backlog {
-    waiting: HashMap<String, VecDeque<Queued>>,
+    waiting: HashMap<String, VecDeque<QueuedMessage>>,
     /// The topics in `waiting`, in the order in which they get a request.
     turns: VecDeque<String>,
 }
 
 impl Backlog {
-    fn push(&mut self, queued: Queued) {
+    fn push(&mut self, queued: QueuedMessage) {
         let topic = queued.message.topic.clone();
         let queue = self.waiting.entry(topic.clone()).or_default();
         if queue.is_empty() {
@@ -104,7 +104,7 @@ impl Backlog {
         queue.push_back(queued);
     }
 
-    fn next(&mut self) -> Option<Vec<Queued>> {
+    fn next(&mut self) -> Option<Vec<QueuedMessage>> {
         let topic = self.turns.pop_front()?;
         let queue = self.waiting.get_mut(&topic)?;
         let mut batch = Vec::new();
@@ -125,14 +125,14 @@ impl Backlog {
     }
 }
 
-struct Dispatcher {
+struct ProxyDispatcher {
     producer: Producer,
     accepted: Arc<[StoredStatus]>,
     backlog: Backlog,
 }
 
-impl Dispatcher {
-    async fn run(mut self, mut waiting: mpsc::Receiver<Queued>) {
+impl ProxyDispatcher {
+    async fn run(mut self, mut waiting: mpsc::Receiver<QueuedMessage>) {
         let mut requests = JoinSet::new();
         loop {
             tokio::select! {
@@ -159,11 +159,11 @@ impl Dispatcher {
 }
 
 /// Drops messages whose publish has timed out, and marks the others as sent.
-fn take_unexpired(batch: Vec<Queued>) -> Vec<Queued> {
+fn take_unexpired(batch: Vec<QueuedMessage>) -> Vec<QueuedMessage> {
     batch.into_iter().filter(|queued| !queued.taken.swap(true, Ordering::AcqRel)).collect()
 }
 
-async fn send(producer: Producer, accepted: Arc<[StoredStatus]>, batch: Vec<Queued>) {
+async fn send(producer: Producer, accepted: Arc<[StoredStatus]>, batch: Vec<QueuedMessage>) {
     // The request uses the latest deadline. Each publish enforces its own deadline separately.
     let Some(deadline) = batch.iter().map(|queued| queued.deadline).max() else { return };
     let messages: Vec<Message> = batch.iter().map(|queued| queued.message.clone()).collect();
@@ -179,7 +179,7 @@ async fn send(producer: Producer, accepted: Arc<[StoredStatus]>, batch: Vec<Queu
             let _ = queued.answer.send(outcome);
         }
     }
-    for Queued { message, deadline, answer, .. } in suspects {
+    for QueuedMessage { message, deadline, answer, .. } in suspects {
         let result = Box::pin(producer.send(message, deadline)).await;
         let _ = answer.send(outcome(result, &accepted));
     }
@@ -189,9 +189,9 @@ async fn send(producer: Producer, accepted: Arc<[StoredStatus]>, batch: Vec<Queu
 mod tests {
     use super::*;
 
-    fn queued(topic: &str, id: usize, bytes: usize) -> Queued {
+    fn queued(topic: &str, id: usize, bytes: usize) -> QueuedMessage {
         let message = Message { topic: topic.into(), message_id: id.to_string(), ..Message::default() };
-        Queued {
+        QueuedMessage {
             message,
             bytes,
             deadline: Instant::now(),
@@ -200,7 +200,7 @@ mod tests {
         }
     }
 
-    fn ids(batch: &[Queued]) -> Vec<&str> {
+    fn ids(batch: &[QueuedMessage]) -> Vec<&str> {
         batch.iter().map(|queued| queued.message.message_id.as_str()).collect()
     }
 

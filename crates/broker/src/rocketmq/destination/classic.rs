@@ -29,9 +29,9 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-use self::dispatcher::Dispatcher;
+use self::dispatcher::ClassicDispatcher;
 use self::outcome::timed_out;
-use self::request::{Outcomes, Queued};
+use self::request::{OutcomeSender, QueuedEvent};
 use super::DestinationOptions;
 use super::mapping::{Mapping, hash_key};
 use crate::custom::{Connector, CustomDestination, Opening};
@@ -85,7 +85,7 @@ impl Connector for ClassicConnector {
             // The relay's limit on publishes in flight bounds this channel. Waiting for room could reorder two
             // batches.
             let (arrivals, arrived) = mpsc::unbounded_channel();
-            let dispatcher = Dispatcher::new(self);
+            let dispatcher = ClassicDispatcher::new(self);
             let readiness = dispatcher.watch_readiness();
             let mut task = JoinSet::new();
             task.spawn(dispatcher.run(arrived));
@@ -104,7 +104,7 @@ struct ClassicDestination {
     mapping: Mapping,
     /// The zero of the relay's clock, from which publish deadlines count.
     origin: Instant,
-    arrivals: mpsc::UnboundedSender<Vec<Queued>>,
+    arrivals: mpsc::UnboundedSender<Vec<QueuedEvent>>,
     readiness: watch::Receiver<Readiness>,
     /// Dropping it stops the dispatcher.
     _task: JoinSet<()>,
@@ -118,10 +118,10 @@ impl ClassicDestination {
         publish: Publish,
         index: usize,
         arrived_at: Instant,
-        outcomes: &Outcomes,
-    ) -> Result<Queued, Outcome> {
+        outcomes: &OutcomeSender,
+    ) -> Result<QueuedEvent, Outcome> {
         let message = self.mapping.message(&publish.event, publish.route.key)?;
-        Ok(Queued {
+        Ok(QueuedEvent {
             message: EncodedMessage::new(&message).map_err(|reason| Outcome::Rejected { reason })?,
             key: hash_key(&publish.event).map(queue_index),
             is_alone: mode == PublishMode::Quarantine || matches!(message.kind, Kind::Delay { .. }),

@@ -1,5 +1,6 @@
 //! Allows one in-flight message per *message group*, the ordering key of RocketMQ's FIFO messages. The destination
-//! takes a [`Turn`] from [`Groups::enter`] before it sends such a message, and ends the turn with the result.
+//! takes a [`GroupTurn`] from [`MessageGroups::enter`] before it sends such a message, and ends the turn with the
+//! result.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,11 +15,11 @@ use tokio::time::{Instant, timeout_at};
 /// overtake its retry. The relay then decides which event is next: in ordered mode it publishes an
 /// aggregate's next event only after the previous one is settled.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Groups(Arc<Mutex<HashMap<String, Gate>>>);
+pub(super) struct MessageGroups(Arc<Mutex<HashMap<String, GroupGate>>>);
 
 /// The state of one message group.
 #[derive(Debug, Default)]
-struct Gate {
+struct GroupGate {
     /// The number of in-flight and waiting messages.
     members: usize,
     /// Counts the turns that ended without a confirmation. If it grows while a message waits, a predecessor has
@@ -37,20 +38,20 @@ pub(super) enum Blocked {
 
 /// Permission to send one message of a group.
 #[derive(Debug)]
-pub(super) struct Turn {
+pub(super) struct GroupTurn {
     membership: Membership,
     confirmed: bool,
     _lock: OwnedMutexGuard<()>,
 }
 
-impl Turn {
+impl GroupTurn {
     /// Ends the turn. A turn that is dropped without this call counts as unconfirmed.
     pub fn end(mut self, confirmed: bool) {
         self.confirmed = confirmed;
     }
 }
 
-impl Drop for Turn {
+impl Drop for GroupTurn {
     fn drop(&mut self) {
         if !self.confirmed {
             self.membership.with(|gate| gate.failures += 1);
@@ -61,12 +62,12 @@ impl Drop for Turn {
 /// Keeps the group's gate alive while a message is in flight or waiting.
 #[derive(Debug)]
 struct Membership {
-    groups: Groups,
+    groups: MessageGroups,
     name: String,
 }
 
 impl Membership {
-    fn with<T>(&self, act: impl FnOnce(&mut Gate) -> T) -> T {
+    fn with<T>(&self, act: impl FnOnce(&mut GroupGate) -> T) -> T {
         act(self.groups.lock().get_mut(&self.name).expect("a gate exists while it has members"))
     }
 }
@@ -82,9 +83,9 @@ impl Drop for Membership {
     }
 }
 
-impl Groups {
+impl MessageGroups {
     /// Waits until the earlier messages of the group have completed.
-    pub async fn enter(&self, group: &str, deadline: Instant) -> Result<Turn, Blocked> {
+    pub async fn enter(&self, group: &str, deadline: Instant) -> Result<GroupTurn, Blocked> {
         let (membership, turn, failures) = {
             let mut groups = self.lock();
             let gate = groups.entry(group.to_owned()).or_default();
@@ -96,10 +97,10 @@ impl Groups {
         if membership.with(|gate| gate.failures) != failures {
             return Err(Blocked::PredecessorFailed);
         }
-        Ok(Turn { membership, confirmed: false, _lock: turn })
+        Ok(GroupTurn { membership, confirmed: false, _lock: turn })
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Gate>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, GroupGate>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -116,7 +117,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_next_of_a_group_waits_until_the_previous_one_is_confirmed() {
-        let groups = Groups::default();
+        let groups = MessageGroups::default();
         let first = groups.enter("order:1", soon()).await.unwrap();
         let mut second = Box::pin(groups.enter("order:1", soon()));
         let other = groups.enter("order:2", soon()).await;
@@ -130,7 +131,7 @@ mod tests {
     /// Consumers can see the order 1, 2, 1 only if message 2 is sent before message 1 is settled.
     #[tokio::test(start_paused = true)]
     async fn an_unconfirmed_message_fails_only_the_messages_already_waiting() {
-        let groups = Groups::default();
+        let groups = MessageGroups::default();
         for dropped in [false, true] {
             let first = groups.enter("order:1", soon()).await.unwrap();
             let mut second = Box::pin(groups.enter("order:1", soon()));
@@ -155,7 +156,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_message_behind_a_slow_one_fails_at_its_deadline() {
-        let groups = Groups::default();
+        let groups = MessageGroups::default();
         let _first = groups.enter("order:1", soon()).await.unwrap();
 
         assert_eq!(groups.enter("order:1", soon()).await.unwrap_err(), Blocked::TimedOut);

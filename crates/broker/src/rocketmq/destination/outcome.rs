@@ -1,5 +1,5 @@
 //! Converts a RocketMQ proxy's response to a send into an [`Outcome`] for the relay. An unknown code proves nothing
-//! about the message, so its outcome is unknown. The classic protocol shares [`Cause`] with this file.
+//! about the message, so its outcome is unknown. The classic protocol shares [`SendFault`] with this file.
 
 use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
 use consign_rocketmq::{CallError, Code, Receipt};
@@ -68,16 +68,16 @@ fn outcome_of_code(code: Code, message: &str, accepted: &[StoredStatus]) -> Outc
 /// Classifies an internal server error by its text, because the proxy uses this code for nearly every broker error.
 fn classify_by_text(code: Code, message: &str) -> Outcome {
     let text = format!("{code}: {message}");
-    match Cause::of(message) {
-        Cause::Route => unroutable(code, message),
-        Cause::Message => Outcome::Rejected { reason: text },
-        Cause::Broker => refused(text),
-        Cause::Unknown => Outcome::Unknown(UnknownReason::Inconclusive(text)),
+    match SendFault::of(message) {
+        SendFault::Route => unroutable(code, message),
+        SendFault::Message => Outcome::Rejected { reason: text },
+        SendFault::Broker => refused(text),
+        SendFault::Unknown => Outcome::Unknown(UnknownReason::Inconclusive(text)),
     }
 }
 
 /// Why a send has failed.
-pub(super) enum Cause {
+pub(super) enum SendFault {
     /// The topic is missing, or the delay is too long for now.
     Route,
     /// The broker will never accept this message.
@@ -88,7 +88,7 @@ pub(super) enum Cause {
     Unknown,
 }
 
-impl Cause {
+impl SendFault {
     /// Reads the text of an error. The phrases come from `SendMessageProcessor` and the remoting client in
     /// apache/rocketmq.
     pub fn of(message: &str) -> Self {

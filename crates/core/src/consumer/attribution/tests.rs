@@ -6,17 +6,17 @@ fn at(seconds: u64) -> Monotonic {
     START.plus(Duration::from_secs(seconds))
 }
 
-fn of_type<'a>(event_type: &'a str, key: &str) -> DeliveryId<'a> {
+fn of_type<'a>(event_type: &'a str, key: &str) -> DeliveryIdentity<'a> {
     let mut hasher = DefaultHasher::new();
     (event_type, key).hash(&mut hasher);
-    DeliveryId { event_type, hash: hasher.finish() }
+    DeliveryIdentity { event_type, hash: hasher.finish() }
 }
 
-fn id(key: &str) -> DeliveryId<'static> {
+fn id(key: &str) -> DeliveryIdentity<'static> {
     of_type("OrderPaid", key)
 }
 
-fn fail(attribution: &mut Attribution, key: &str, second: u64) -> Verdict {
+fn fail(attribution: &mut Attribution, key: &str, second: u64) -> FailureVerdict {
     let begun = attribution.applied_count();
     attribution.record_failure(id(key), begun, "unknown column", Probing::OneAtATime, at(second))
 }
@@ -25,7 +25,7 @@ fn apply(attribution: &mut Attribution, key: &str, second: u64) -> Option<Monoto
     attribution.record_result(id(key), Processed::Applied, at(second)).map(|circuit| circuit.since)
 }
 
-fn fail_many(attribution: &mut Attribution, second: u64) -> Vec<Verdict> {
+fn fail_many(attribution: &mut Attribution, second: u64) -> Vec<FailureVerdict> {
     (0..=FAILURES_TO_OPEN).map(|number| fail(attribution, &number.to_string(), second)).collect()
 }
 
@@ -33,8 +33,8 @@ fn open_circuit() -> Attribution {
     let mut attribution = Attribution::new(START);
     let verdicts = fail_many(&mut attribution, 0);
     let (few, many) = verdicts.split_at(FAILURES_TO_OPEN - 1);
-    assert!(few.iter().all(|verdict| *verdict == Verdict::Undecided), "{verdicts:?}");
-    assert_eq!(many, [Verdict::Systemic; 2]);
+    assert!(few.iter().all(|verdict| *verdict == FailureVerdict::Undecided), "{verdicts:?}");
+    assert_eq!(many, [FailureVerdict::Systemic; 2]);
     attribution
 }
 
@@ -45,9 +45,12 @@ fn a_failed_delivery_is_at_fault_once_another_was_applied() {
     let alone = [fail(&mut attribution, "bad", 0), fail(&mut attribution, "bad", 1)];
     apply(&mut attribution, "good", 2);
 
-    assert_eq!(alone, [Verdict::Undecided; 2]);
-    assert_eq!([fail(&mut attribution, "bad", 3), fail(&mut attribution, "bad", 4)], [Verdict::Poison; 2]);
-    assert_eq!(fail(&mut attribution, "another", 5), Verdict::Undecided);
+    assert_eq!(alone, [FailureVerdict::Undecided; 2]);
+    assert_eq!(
+        [fail(&mut attribution, "bad", 3), fail(&mut attribution, "bad", 4)],
+        [FailureVerdict::Poison; 2]
+    );
+    assert_eq!(fail(&mut attribution, "another", 5), FailureVerdict::Undecided);
 }
 
 #[test]
@@ -58,7 +61,10 @@ fn a_concurrent_success_counts_against_a_failed_delivery() {
 
     let first = attribution.record_failure(id("bad"), begun, "unknown column", Probing::OneAtATime, at(0));
 
-    assert_eq!((first, fail(&mut attribution, "bad", 1)), (Verdict::Undecided, Verdict::Poison));
+    assert_eq!(
+        (first, fail(&mut attribution, "bad", 1)),
+        (FailureVerdict::Undecided, FailureVerdict::Poison)
+    );
 }
 
 #[test]
@@ -70,7 +76,7 @@ fn a_duplicate_does_not_prove_that_the_handler_works() {
         attribution.record_result(id("repeat"), processed, at(1));
     }
 
-    assert_eq!(fail(&mut attribution, "bad", 2), Verdict::Undecided);
+    assert_eq!(fail(&mut attribution, "bad", 2), FailureVerdict::Undecided);
 }
 
 #[test]
@@ -81,28 +87,28 @@ fn no_delivery_is_at_fault_while_others_start_failing() {
 
     fail(&mut attribution, "another", 2);
 
-    assert_eq!(fail(&mut attribution, "bad", 3), Verdict::Undecided);
+    assert_eq!(fail(&mut attribution, "bad", 3), FailureVerdict::Undecided);
     apply(&mut attribution, "good", 4);
-    assert_eq!(fail(&mut attribution, "bad", 5), Verdict::Poison);
+    assert_eq!(fail(&mut attribution, "bad", 5), FailureVerdict::Poison);
 }
 
 #[test]
 fn an_open_circuit_admits_one_probe_at_a_time() {
     let mut attribution = open_circuit();
     let mut admits = |second| attribution.admit_delivery("OrderPaid", at(second));
-    let waits = |seconds| Admission::Waits(Duration::from_secs(seconds), "unknown column".into());
+    let waits = |seconds| DeliveryAdmission::Waits(Duration::from_secs(seconds), "unknown column".into());
 
-    assert_eq!([admits(0), admits(1), admits(1)], [waits(1), Admission::Tried, waits(1)]);
+    assert_eq!([admits(0), admits(1), admits(1)], [waits(1), DeliveryAdmission::Tried, waits(1)]);
     assert_eq!(
         [admits(30), admits(30), admits(500), admits(500)],
-        [Admission::Tried, waits(30), Admission::Tried, waits(60)]
+        [DeliveryAdmission::Tried, waits(30), DeliveryAdmission::Tried, waits(60)]
     );
     assert_eq!(
         (attribution.probe_at(), fail(&mut attribution, "0", 500)),
-        (Some(at(501)), Verdict::Systemic)
+        (Some(at(501)), FailureVerdict::Systemic)
     );
     apply(&mut attribution, "good", 502);
-    assert_eq!(attribution.admit_delivery("OrderPaid", at(502)), Admission::Tried);
+    assert_eq!(attribution.admit_delivery("OrderPaid", at(502)), DeliveryAdmission::Tried);
     assert_eq!(attribution.probe_at(), None);
 }
 
@@ -113,8 +119,8 @@ fn each_event_type_has_its_own_circuit() {
     fail_many(&mut attribution, 1);
     attribution.record_result(of_type("OrderShipped", "2"), Processed::Applied, at(2));
 
-    assert_eq!(fail(&mut attribution, "0", 3), Verdict::Systemic);
-    assert_eq!(attribution.admit_delivery("OrderShipped", at(1)), Admission::Tried);
+    assert_eq!(fail(&mut attribution, "0", 3), FailureVerdict::Systemic);
+    assert_eq!(attribution.admit_delivery("OrderShipped", at(1)), DeliveryAdmission::Tried);
     assert_eq!(attribution.probe_at(), None, "another event type still works");
 }
 
@@ -123,7 +129,7 @@ fn known_poison_messages_do_not_open_the_circuit() {
     let mut attribution = open_circuit();
     apply(&mut attribution, "good", 1);
 
-    assert_eq!(fail_many(&mut attribution, 2), [Verdict::Poison; FAILURES_TO_OPEN + 1]);
+    assert_eq!(fail_many(&mut attribution, 2), [FailureVerdict::Poison; FAILURES_TO_OPEN + 1]);
 }
 
 #[test]
@@ -132,7 +138,7 @@ fn a_successful_retry_clears_the_other_failures() {
 
     apply(&mut attribution, "0", 1);
 
-    assert_eq!(fail(&mut attribution, "1", 2), Verdict::Undecided);
+    assert_eq!(fail(&mut attribution, "1", 2), FailureVerdict::Undecided);
 }
 
 #[test]

@@ -22,7 +22,7 @@ use crate::relay::cooperation::route_circuits::route_scope;
 use crate::relay::destination::InFlight;
 use crate::relay::failures::circuit::capped_retry_after;
 use crate::relay::path::judge::DeadLetterWhen;
-use crate::relay::{Phase, Relay, Report};
+use crate::relay::{Relay, RelayPhase, Report};
 use crate::retry::UnroutablePolicy;
 use crate::route::DestinationName;
 use crate::safeguard::Safeguard;
@@ -198,7 +198,7 @@ impl<D: RandomSource> Relay<D> {
             // The channel was shared, so any message on it may have closed it.
             UnknownReason::ChannelClosed(reason)
                 if publish.mode == PublishMode::Window
-                    && self.phase == Phase::Running
+                    && self.phase == RelayPhase::Running
                     && !Safeguard::ChannelDeathBlamesNobody.is_disabled_by_test() =>
             {
                 return self.quarantine(now, publish, name, reason);

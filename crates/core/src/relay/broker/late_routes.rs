@@ -17,7 +17,7 @@
 use std::time::Duration;
 
 use crate::event::EventId;
-use crate::failure::History;
+use crate::failure::FailureHistory;
 use crate::relay::destination::InFlight;
 use crate::retry::{RetryPolicy, UnroutablePolicy};
 use crate::route::Route;
@@ -44,14 +44,14 @@ struct Incident {
 /// The route keys of one destination that have had an unroutable event.
 #[derive(Debug)]
 pub(super) struct LateRoutes {
-    incidents: History<String, Incident>,
+    incidents: FailureHistory<String, Incident>,
     /// When the latest confirmed publish to the destination started.
     last_success: Monotonic,
 }
 
 impl Default for LateRoutes {
     fn default() -> Self {
-        Self { incidents: History::new(LISTED_MAX, WAIT_MAX), last_success: Monotonic::default() }
+        Self { incidents: FailureHistory::new(LISTED_MAX, WAIT_MAX), last_success: Monotonic::default() }
     }
 }
 

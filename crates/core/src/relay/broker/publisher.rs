@@ -18,7 +18,7 @@ use super::throttle::{Flow, row_delay};
 
 /// What happens next to a queued row.
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum PublishStep {
     /// The row and all later ones stay queued until some outcome arrives.
     Stop,
     /// Only this row stays queued.
@@ -61,17 +61,17 @@ impl<D: RandomSource> Relay<D> {
             let mut take_row = || destination.dequeue_at(position).expect("the step is for a queued row");
 
             match step {
-                Step::Stop => return,
-                Step::Skip => position += 1,
-                Step::Start => {
+                PublishStep::Stop => return,
+                PublishStep::Skip => position += 1,
+                PublishStep::Start => {
                     let (claim, route) = take_row();
                     self.start_message(now, claim, route, PublishMode::Window);
                 }
-                Step::ReleaseBehind => {
+                PublishStep::ReleaseBehind => {
                     let (claim, _) = take_row();
                     self.push_settlement(now, claim.release_behind());
                 }
-                Step::ReleaseUntil(until) => {
+                PublishStep::ReleaseUntil(until) => {
                     let (claim, route) = take_row();
                     let why = self.broker(name).refusal_reason(&route);
                     let delay = self.stagger(now, row_delay(until.since(now)));
@@ -148,31 +148,33 @@ impl<D: RandomSource> Relay<D> {
 }
 
 impl DestinationState {
-    fn next_step(&self, now: Monotonic, position: usize, settings: &RelaySettings) -> Step {
-        let Some((claim, route)) = self.waiting.get(position) else { return Step::Stop };
+    fn next_step(&self, now: Monotonic, position: usize, settings: &RelaySettings) -> PublishStep {
+        let Some((claim, route)) = self.waiting.get(position) else { return PublishStep::Stop };
         match self.circuit.admission(now) {
             // `start_message` releases the row.
-            Admission::Wait(_) if !Safeguard::AwayGoesBack.is_disabled_by_test() => return Step::Start,
-            Admission::Wait(_) => return Step::Stop,
-            Admission::Full if self.is_window_full(claim, settings) => return Step::Stop,
+            Admission::Wait(_) if !Safeguard::AwayGoesBack.is_disabled_by_test() => {
+                return PublishStep::Start;
+            }
+            Admission::Wait(_) => return PublishStep::Stop,
+            Admission::Full if self.is_window_full(claim, settings) => return PublishStep::Stop,
             Admission::Full | Admission::Probe => {}
         }
         // The failure of another publish could be attributed to the suspect.
         if self.is_quarantining() {
-            return Step::Stop;
+            return PublishStep::Stop;
         }
 
         if self.holds_back(claim, route) {
-            return Step::ReleaseBehind;
+            return PublishStep::ReleaseBehind;
         }
         if claim.lease.is_in_sequence && self.policy.broker().stall.awaits_probe(claim.event(), route) {
-            return Step::Skip;
+            return PublishStep::Skip;
         }
 
         match self.flow(now, claim, route) {
-            Flow::Publish => Step::Start,
-            Flow::AwaitOutcome => Step::Stop,
-            Flow::PausedUntil(until) => Step::ReleaseUntil(until),
+            Flow::Publish => PublishStep::Start,
+            Flow::AwaitOutcome => PublishStep::Stop,
+            Flow::PausedUntil(until) => PublishStep::ReleaseUntil(until),
         }
     }
 

@@ -17,7 +17,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use crate::event::{Event, EventId};
-use crate::failure::History;
+use crate::failure::FailureHistory;
 use crate::relay::destination::InFlight;
 use crate::relay::failures::route_circuit::FAILURES_TO_OPEN;
 use crate::route::Route;
@@ -108,8 +108,8 @@ fn longest_pause(refused_for: Duration) -> Duration {
 #[derive(Debug)]
 pub(super) struct Throttle {
     /// The throttled routes, by [`route_id`].
-    routes: History<u64, ThrottledRoute>,
-    events: History<EventId, RefusedEvent>,
+    routes: FailureHistory<u64, ThrottledRoute>,
+    events: FailureHistory<EventId, RefusedEvent>,
     /// The routes whose probe is in flight.
     probing: BTreeSet<u64>,
     /// The number of probes that have failed in the period that lasts until `period_ends`.
@@ -138,8 +138,8 @@ pub(super) fn row_delay(left: Duration) -> Duration {
 impl Throttle {
     pub(super) fn new(now: Monotonic) -> Self {
         Self {
-            routes: History::new(TRACKED_MAX, MEMORY),
-            events: History::new(TRACKED_MAX, MEMORY),
+            routes: FailureHistory::new(TRACKED_MAX, MEMORY),
+            events: FailureHistory::new(TRACKED_MAX, MEMORY),
             probing: BTreeSet::new(),
             failed_probes: 0,
             period_ends: now,

@@ -44,7 +44,7 @@ const UNWRITTEN_MAX: usize = 100;
 
 /// One relay's part in the handover. Routes are named `event type T` or `destination D`.
 #[derive(Debug, Default)]
-pub(crate) struct Handover {
+pub(crate) struct RouteHandover {
     /// Requests that are not known to be written. The value is true once the exchange in progress carries the request.
     unwritten: BTreeMap<String, bool>,
     /// The routes that any relay requested, as of the last exchange.
@@ -54,7 +54,7 @@ pub(crate) struct Handover {
     standby: Option<(String, Monotonic)>,
 }
 
-impl Handover {
+impl RouteHandover {
     /// Queues a request for a route that this relay lacks.
     pub(crate) fn request(&mut self, now: Monotonic, missing: &NoRoute) {
         let route = match missing {

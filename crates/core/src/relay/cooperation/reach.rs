@@ -27,7 +27,7 @@ const LACKS: &str = "; lacks: ";
 const REQUEST_LIFE: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
-pub(crate) struct Reach {
+pub(crate) struct RelayReach {
     /// The length of the relay's leader lease or partition leases. A competing relay has none, and blocks no other.
     lease: Option<Duration>,
     /// The requests of all relays as of the last exchange, each with the time that it had left.

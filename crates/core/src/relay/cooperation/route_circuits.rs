@@ -10,11 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::event::Event;
-use crate::failure::Verdict;
+use crate::failure::FailureVerdict;
 use crate::lease::Pending;
 use crate::ports::StoreError;
 use crate::relay::destination::InFlight;
-use crate::relay::failures::route_circuit::{ROW_WAIT, Recovery, RouteAdmission, RouteCircuit};
+use crate::relay::failures::route_circuit::{ROW_WAIT, RouteAdmission, RouteCircuit, RouteRecovery};
 use crate::route::{DestinationName, Route, RouteTable};
 use crate::systemic::{SystemicFailure, SystemicFailureNote, scope};
 use crate::time::Monotonic;
@@ -118,7 +118,7 @@ impl RouteCircuits {
         now: Monotonic,
         routes: &RouteTable,
         publish: &InFlight,
-    ) -> Recovery {
+    ) -> RouteRecovery {
         let circuit = self.circuit(routes, &publish.route.destination, &publish.pending.event);
         let recovery = circuit.record_success(now, publish);
         if let Some(scope) = recovery.circuit.clone() {
@@ -153,12 +153,12 @@ impl RouteCircuits {
         publish: &InFlight,
         why: &str,
         is_last_attempt: bool,
-    ) -> (Verdict, Option<(String, String)>) {
+    ) -> (FailureVerdict, Option<(String, String)>) {
         let event = &publish.pending.event;
         let circuit = self.circuit(routes, &publish.route.destination, event);
         let cause = circuit.record_failure(now, publish, why);
         let failed_first = circuit.failed_first(&event.id).unwrap_or(publish.started);
-        if is_last_attempt && cause == Verdict::Poison {
+        if is_last_attempt && cause == FailureVerdict::Poison {
             circuit.forget_event(&event.id);
         }
         let due_report = circuit.due_report(now).map(|why| (circuit.scope.clone(), why));
@@ -168,7 +168,7 @@ impl RouteCircuits {
         let ago = now.since(circuit.open.as_ref().map_or(failed_first, |open| open.timer.open_since));
         self.maybe_open |= pause.is_some();
         // Share an undecided final attempt too, so that other relays report their successes on this route.
-        if pause.is_some() || (is_last_attempt && cause == Verdict::Undecided) {
+        if pause.is_some() || (is_last_attempt && cause == FailureVerdict::Undecided) {
             self.queue_note(now, SystemicFailureNote::Failed { scope, ago, reason: why.into(), pause });
         }
         (cause, due_report)

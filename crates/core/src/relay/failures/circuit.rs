@@ -27,8 +27,8 @@ pub(crate) fn capped_retry_after(requested: Duration) -> Duration {
 /// Each relay has its own circuit. Jitter keeps relays from probing at the same time.
 #[derive(Debug)]
 pub(crate) struct Circuit {
-    state: State,
-    /// The next probe. Meaningful only in [`State::Open`].
+    state: BreakerState,
+    /// The next probe. Meaningful only in [`BreakerState::Open`].
     timer: ProbeTimer,
     unavailable_since: Option<Monotonic>,
     /// Number of failures since the last response.
@@ -39,7 +39,7 @@ pub(crate) struct Circuit {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum BreakerState {
     Closed,
     Open {
         /// The destination requested the delay, so released rows wait for all of it.
@@ -63,7 +63,7 @@ impl Circuit {
     /// A destination counts as unavailable until its adapter reports otherwise.
     pub(crate) fn new(now: Monotonic) -> Self {
         Self {
-            state: State::Closed,
+            state: BreakerState::Closed,
             timer: ProbeTimer::start(now, now),
             unavailable_since: Some(now),
             failures: 0,
@@ -78,27 +78,27 @@ impl Circuit {
             return Admission::Wait(ProbeTimer::start(since, now).backoff(now, ROW_WAIT_CAP));
         }
         match self.state {
-            State::Closed => Admission::Full,
-            State::Open { .. } if self.timer.is_due(now) => Admission::Probe,
-            State::Open { has_retry_after: true } => Admission::Wait(self.timer.time_left(now)),
-            State::Open { has_retry_after: false } => {
+            BreakerState::Closed => Admission::Full,
+            BreakerState::Open { .. } if self.timer.is_due(now) => Admission::Probe,
+            BreakerState::Open { has_retry_after: true } => Admission::Wait(self.timer.time_left(now)),
+            BreakerState::Open { has_retry_after: false } => {
                 Admission::Wait(self.timer.time_left(now).min(ROW_WAIT_CAP))
             }
-            State::Probing if Safeguard::OneProbe.is_disabled_by_test() => Admission::Probe,
-            State::Probing => Admission::Wait(ProbeTimer::INTERVAL_MIN),
+            BreakerState::Probing if Safeguard::OneProbe.is_disabled_by_test() => Admission::Probe,
+            BreakerState::Probing => Admission::Wait(ProbeTimer::INTERVAL_MIN),
         }
     }
 
     /// Returns when the next probe is due, if the circuit is open and the destination is connected.
     pub(crate) fn probe_at(&self) -> Option<Monotonic> {
         match (self.unavailable_since, self.state) {
-            (None, State::Open { .. }) => Some(self.timer.due_at),
-            (None, State::Closed | State::Probing) | (Some(_), _) => None,
+            (None, BreakerState::Open { .. }) => Some(self.timer.due_at),
+            (None, BreakerState::Closed | BreakerState::Probing) | (Some(_), _) => None,
         }
     }
 
     pub(crate) fn start_probe(&mut self) {
-        self.state = State::Probing;
+        self.state = BreakerState::Probing;
     }
 
     /// Like [`Self::record_failure`], but with the shortest pause, and without lengthening later pauses. An HTTP
@@ -116,7 +116,7 @@ impl Circuit {
 
     /// Allows another probe at once, after a probe that revealed nothing about the destination.
     pub(crate) fn probe_withdrawn(&mut self, now: Monotonic) {
-        if self.state == State::Probing {
+        if self.state == BreakerState::Probing {
             self.allow_probe(now);
         }
     }
@@ -128,7 +128,7 @@ impl Circuit {
         self.failures = 0;
         self.openings = 0;
         if !self.awaits_retry_after(now) {
-            self.state = State::Closed;
+            self.state = BreakerState::Closed;
         }
     }
 
@@ -141,28 +141,28 @@ impl Circuit {
     ) -> bool {
         self.failures = self.failures.saturating_add(1);
         let opens = match self.state {
-            State::Probing => true,
-            State::Closed => self.failures >= FAILURES_TO_OPEN || retry_after.is_some(),
+            BreakerState::Probing => true,
+            BreakerState::Closed => self.failures >= FAILURES_TO_OPEN || retry_after.is_some(),
             // An earlier publish failed. Only a longer `Retry-After` changes an open circuit.
-            State::Open { .. } => {
+            BreakerState::Open { .. } => {
                 if let Some(delay) =
                     retry_after.map(capped_retry_after).filter(|delay| now.plus(*delay) > self.timer.due_at)
                 {
                     self.timer.postpone(now, delay);
-                    self.state = State::Open { has_retry_after: true };
+                    self.state = BreakerState::Open { has_retry_after: true };
                 }
                 false
             }
         };
 
         if opens {
-            if self.state == State::Closed {
+            if self.state == BreakerState::Closed {
                 self.timer = ProbeTimer::start(now, now);
             }
             let backoff = ProbeTimer::jittered_backoff(self.openings, PAUSE_CAP, draw);
             self.timer.postpone(now, backoff.max(retry_after.map(capped_retry_after).unwrap_or_default()));
             self.openings = self.openings.saturating_add(1);
-            self.state = State::Open { has_retry_after: retry_after.is_some() };
+            self.state = BreakerState::Open { has_retry_after: retry_after.is_some() };
         }
         opens
     }
@@ -175,22 +175,22 @@ impl Circuit {
     pub(crate) fn mark_available(&mut self, now: Monotonic) {
         self.unavailable_since = None;
         match self.state {
-            State::Closed | State::Open { has_retry_after: true } => {}
-            State::Open { has_retry_after: false } | State::Probing => self.allow_probe(now),
+            BreakerState::Closed | BreakerState::Open { has_retry_after: true } => {}
+            BreakerState::Open { has_retry_after: false } | BreakerState::Probing => self.allow_probe(now),
         }
     }
 
     pub(crate) fn is_healthy(&self) -> bool {
-        self.unavailable_since.is_none() && self.state == State::Closed
+        self.unavailable_since.is_none() && self.state == BreakerState::Closed
     }
 
     /// Returns true until the destination responds again, or until no event has probed it for a while (other
     /// relays may have sent them all).
     pub(crate) fn is_open(&self, now: Monotonic) -> bool {
         match self.state {
-            State::Closed => false,
-            State::Open { .. } => now < self.timer.due_at.plus(UNPROBED_MAX),
-            State::Probing => true,
+            BreakerState::Closed => false,
+            BreakerState::Open { .. } => now < self.timer.due_at.plus(UNPROBED_MAX),
+            BreakerState::Probing => true,
         }
     }
 
@@ -209,11 +209,11 @@ impl Circuit {
 
     fn allow_probe(&mut self, now: Monotonic) {
         self.timer.postpone(now, Duration::ZERO);
-        self.state = State::Open { has_retry_after: false };
+        self.state = BreakerState::Open { has_retry_after: false };
     }
 
     fn awaits_retry_after(&self, now: Monotonic) -> bool {
-        self.state == (State::Open { has_retry_after: true }) && !self.timer.is_due(now)
+        self.state == (BreakerState::Open { has_retry_after: true }) && !self.timer.is_due(now)
     }
 }
 

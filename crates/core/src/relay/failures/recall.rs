@@ -17,7 +17,7 @@
 use std::time::Duration;
 
 use crate::failure::FailureReason;
-use crate::relay::{Input, Phase, Relay};
+use crate::relay::{Input, Relay, RelayPhase};
 use crate::route::DestinationName;
 use crate::time::{Monotonic, RandomSource};
 
@@ -159,7 +159,7 @@ pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic) -> Opt
     if relay.recall == RecallState::Impossible {
         relay.recall = RecallState::Ready;
     }
-    if relay.recall == RecallState::Running || relay.phase != Phase::Running {
+    if relay.recall == RecallState::Running || relay.phase != RelayPhase::Running {
         return None;
     }
     let recall = relay.start_policy_recall(now).or_else(|| relay.start_route_recall())?;

@@ -11,7 +11,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use crate::event::{Event, EventId};
-use crate::failure::{History, ProbeTimer, Verdict};
+use crate::failure::{FailureHistory, FailureVerdict, ProbeTimer};
 use crate::relay::destination::InFlight;
 use crate::safeguard::Safeguard;
 use crate::systemic::SystemicFailure;
@@ -41,19 +41,19 @@ pub(crate) struct RouteCircuit {
     /// The last success that another relay reported.
     succeeded_elsewhere: Option<Monotonic>,
     /// The events whose last attempt failed.
-    failed: History<EventId, Failed>,
+    failed: FailureHistory<EventId, FailureTimes>,
     /// Hashes of the aggregates that failed since the last known success, and when each attempt started.
     failed_aggregates: BTreeMap<u64, Monotonic>,
     /// The exact route keys whose last event was unroutable. A template gives one route many keys.
-    unroutable_keys: History<String, UnroutableKey>,
-    pub(crate) open: Option<OpenCircuit>,
+    unroutable_keys: FailureHistory<String, UnroutableKey>,
+    pub(crate) open: Option<OpenRouteCircuit>,
     /// When the open circuit was last logged.
     last_logged: Option<Monotonic>,
 }
 
 /// When an event's first and latest failed attempts started.
 #[derive(Clone, Copy, Debug)]
-struct Failed {
+struct FailureTimes {
     first: Monotonic,
     last: Monotonic,
 }
@@ -67,7 +67,7 @@ struct UnroutableKey {
 
 /// What a success has shown to work again.
 #[derive(Debug)]
-pub(crate) struct Recovery {
+pub(crate) struct RouteRecovery {
     /// The name of the circuit, if it has closed.
     pub(crate) circuit: Option<String>,
     /// The event's route key, if it has failed alone.
@@ -83,7 +83,7 @@ struct ProbeRank {
 
 /// A row that was released only briefly, because it may be the next probe.
 #[derive(Clone, Debug)]
-struct Candidate {
+struct ProbeCandidate {
     event: EventId,
     rank: ProbeRank,
     released_at: Monotonic,
@@ -95,7 +95,7 @@ struct Candidate {
 /// this relay gets it, [`RouteCircuit::merge`] sets `may_probe_since`. [`RouteCircuit::admission`] then chooses an
 /// event, and restarts the timer.
 #[derive(Clone, Debug)]
-pub(crate) struct OpenCircuit {
+pub(crate) struct OpenRouteCircuit {
     pub(crate) timer: ProbeTimer,
     /// Whether this relay has requested the next probe from the other relays.
     pub(crate) has_requested_probe: bool,
@@ -108,7 +108,7 @@ pub(crate) struct OpenCircuit {
     /// When this relay learned that the circuit is open.
     learned_at: Monotonic,
     /// The best rows that are not due yet, the best first.
-    candidates: Vec<Candidate>,
+    candidates: Vec<ProbeCandidate>,
     /// By when a candidate comes back whose route key is not known to be unroutable.
     other_key_due_by: Monotonic,
 }
@@ -129,23 +129,23 @@ impl RouteCircuit {
             scope,
             succeeded_at: None,
             succeeded_elsewhere: None,
-            failed: History::new(FAILED_MAX, STALE_AFTER),
+            failed: FailureHistory::new(FAILED_MAX, STALE_AFTER),
             failed_aggregates: BTreeMap::new(),
-            unroutable_keys: History::new(FAILED_MAX, STALE_AFTER),
+            unroutable_keys: FailureHistory::new(FAILED_MAX, STALE_AFTER),
             open: None,
             last_logged: None,
         }
     }
 
     /// Records a successful publish, which closes the circuit.
-    pub(crate) fn record_success(&mut self, now: Monotonic, publish: &InFlight) -> Recovery {
+    pub(crate) fn record_success(&mut self, now: Monotonic, publish: &InFlight) -> RouteRecovery {
         self.succeeded_at = Some(now);
         self.failed_aggregates.clear();
         self.failed.remove(&publish.pending.event.id);
 
         let key = &publish.route.key;
         let has_failed_alone = self.unroutable_keys.remove(key).is_some_and(|key| key.fails_alone);
-        Recovery {
+        RouteRecovery {
             circuit: self.open.take().map(|_| self.scope.clone()),
             key: has_failed_alone.then(|| AwaitedRoute::Key { scope: self.scope.clone(), key: key.clone() }),
         }
@@ -184,41 +184,41 @@ impl RouteCircuit {
     }
 
     /// Records a failed publish and decides whether the event or its route caused it.
-    pub(crate) fn record_failure(&mut self, now: Monotonic, publish: &InFlight, why: &str) -> Verdict {
+    pub(crate) fn record_failure(&mut self, now: Monotonic, publish: &InFlight, why: &str) -> FailureVerdict {
         let event = &publish.pending.event;
         // A leader may hold a row twice. Ignore the older attempt, which would backdate the failure.
         if self.failed.get(&event.id).is_some_and(|failed| publish.started < failed.last) {
-            return Verdict::Undecided;
+            return FailureVerdict::Undecided;
         }
 
         // On a first attempt, any earlier failure predates a requeue by an operator and does not count.
         let first_failure = self.failed.remove(&event.id).filter(|_| publish.pending.attempt > 1);
         let first_failure = first_failure.map(|failed| failed.first);
-        let failed = Failed { first: first_failure.unwrap_or(publish.started), last: publish.started };
+        let failed = FailureTimes { first: first_failure.unwrap_or(publish.started), last: publish.started };
         self.failed.record(now, event.id.clone(), failed);
 
         let last_success = self.succeeded_at.max(self.succeeded_elsewhere);
         let event_at_fault = first_failure.is_some_and(|first_failure| last_success >= Some(first_failure));
         if let Some(open) = &mut self.open {
             open.failed_again(now, why);
-            return Verdict::Systemic;
+            return FailureVerdict::Systemic;
         }
         if event_at_fault || Safeguard::BlameNeedsSuccess.is_disabled_by_test() {
-            return Verdict::Poison;
+            return FailureVerdict::Poison;
         }
         // Another relay saw the earlier failure and has the evidence, so this one adds nothing.
         let created = publish.started.minus(publish.pending.age);
         if first_failure.is_none() && publish.pending.attempt > 1 && last_success >= Some(created) {
-            return Verdict::Undecided;
+            return FailureVerdict::Undecided;
         }
 
         self.failed_aggregates.insert(aggregate(event), publish.started);
         if self.failed_aggregates.len() < FAILURES_TO_OPEN {
-            return Verdict::Undecided;
+            return FailureVerdict::Undecided;
         }
         self.failed_aggregates.clear();
-        self.open = Some(OpenCircuit::new(publish.started, now, why));
-        Verdict::Systemic
+        self.open = Some(OpenRouteCircuit::new(publish.started, now, why));
+        FailureVerdict::Systemic
     }
 
     /// Returns the open circuit's error if it is due to be logged.
@@ -300,7 +300,7 @@ impl RouteCircuit {
             return false;
         }
 
-        let open = self.open.get_or_insert_with(|| OpenCircuit::new(since, now, &failure.reason));
+        let open = self.open.get_or_insert_with(|| OpenRouteCircuit::new(since, now, &failure.reason));
         // Zero means that the probe is due, and may have been for a long time.
         open.timer.due_at = if left.is_zero() { open.timer.due_at.min(now) } else { now.plus(left) };
         open.timer.open_since = open.timer.open_since.min(since);
@@ -311,7 +311,7 @@ impl RouteCircuit {
     }
 }
 
-impl OpenCircuit {
+impl OpenRouteCircuit {
     fn new(since: Monotonic, now: Monotonic, why: &str) -> Self {
         let timer = ProbeTimer::start(since, now);
         Self {
@@ -340,7 +340,7 @@ impl OpenCircuit {
         self.candidates.retain(|other| other.event != *event && now.since(other.released_at) < ROW_WAIT / 2);
 
         let position = self.candidates.partition_point(|other| other.rank <= rank);
-        self.candidates.insert(position, Candidate { event: event.clone(), rank, released_at: now });
+        self.candidates.insert(position, ProbeCandidate { event: event.clone(), rank, released_at: now });
         self.candidates.truncate(CANDIDATES);
         if !rank.has_unroutable_key {
             self.other_key_due_by = now.plus(2 * ROW_WAIT);

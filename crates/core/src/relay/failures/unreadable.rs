@@ -15,7 +15,7 @@ use super::route_circuit::FAILURES_TO_OPEN;
 const MEMORY: Duration = Duration::from_mins(10);
 
 #[derive(Debug, Default)]
-pub(crate) struct Unreadable {
+pub(crate) struct UnreadableSeries {
     /// When the first and the latest row of this series were found.
     first: Monotonic,
     last: Monotonic,
@@ -23,7 +23,7 @@ pub(crate) struct Unreadable {
     rows: BTreeSet<EventId>,
 }
 
-impl Unreadable {
+impl UnreadableSeries {
     /// Returns true if the row may be marked DEAD: it is among the first few, or other events were sent.
     /// `sent_at` is the time of the relay's latest success.
     pub(crate) fn is_at_fault(&mut self, row: &EventId, now: Monotonic, sent_at: Option<Monotonic>) -> bool {
@@ -51,14 +51,14 @@ mod tests {
 
     #[test]
     fn a_repeatedly_requeued_row_counts_once() {
-        let mut unreadable = Unreadable::default();
+        let mut unreadable = UnreadableSeries::default();
 
         assert!((0..100).all(|turn| unreadable.is_at_fault(&row(turn % 2), NOW, None)));
     }
 
     #[test]
     fn a_few_rows_are_at_fault_and_all_of_them_once_others_are_sent() {
-        let mut unreadable = Unreadable::default();
+        let mut unreadable = UnreadableSeries::default();
 
         let dead = (0..100)
             .filter(|&number| unreadable.is_at_fault(&row(number), NOW, Some(NOW.minus(MEMORY))))

@@ -7,8 +7,9 @@
 //! the event that is most likely to succeed.
 //!
 //! `judge.rs` records failed calls here, and `queue.rs` asks which row to call next. Three types
-//! describe a row: its [`Group`] selects the circuit, its [`Turn`] is its priority in the queue, and its [`Rank`]
-//! decides whether it becomes the probe. A *released* row has gone back to its table, and is claimed again later.
+//! describe a row: its [`EventGroup`] selects the circuit, its [`CallTurn`] is its priority in the queue, and its
+//! [`CallRank`] decides whether it becomes the probe. A *released* row has gone back to its table, and is claimed
+//! again later.
 //!
 //! Where a function takes `lease`, the length of a claim's lease, it uses it to work out when the event was created.
 
@@ -23,8 +24,8 @@ use crate::relay::failures::recall::RETURN_MARGIN;
 use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
-use super::evidence::Evidence;
-use super::state::Call;
+use super::evidence::CallEvidence;
+use super::state::CallRole;
 use super::throughput::Throughput;
 
 /// Failed first attempts that may be kept from the circuits after each sign that the receiver works.
@@ -34,7 +35,7 @@ pub(super) const RECENT_SUCCESS: Duration = Duration::from_secs(5);
 
 /// An event's class, based on its history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Group {
+pub(super) enum EventGroup {
     /// Not tried yet, and not part of the backlog.
     New,
     /// Not tried yet, and already waiting while the circuit for new events was open: it may be part of a batch of
@@ -44,7 +45,7 @@ pub(super) enum Group {
     Retry,
 }
 
-impl Group {
+impl EventGroup {
     /// Calls of the backlog and retries are more likely to fail or hang. They have their own circuit.
     pub(super) fn is_risky(self) -> bool {
         self != Self::New
@@ -54,7 +55,7 @@ impl Group {
 /// A row's priority class. The queue is sorted in this order, and `schedule.rs` decides which
 /// class gets a free slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Turn {
+pub(super) enum CallTurn {
     /// The row tests an open circuit.
     Probe,
     /// The backlog, oldest first, and then the new events.
@@ -69,7 +70,7 @@ pub(super) enum Turn {
 
 /// How likely a row is to succeed as a probe; the greatest goes first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
+pub(super) enum CallRank {
     /// Fewest strikes (failures while other events succeeded, see `evidence.rs`), then the oldest failure, so that
     /// every retry becomes the probe at some time.
     Retry(Reverse<(u32, Monotonic)>),
@@ -79,7 +80,7 @@ pub(super) enum Rank {
     Requested,
 }
 
-impl Rank {
+impl CallRank {
     /// Ranks younger events higher.
     pub(super) fn by_youth(claim: &Claim, lease: Duration) -> Self {
         let (created, length, id) = creation_key_with_id(claim, lease);
@@ -127,7 +128,7 @@ pub(super) struct FailureDomain {
     /// Set if this is the domain of one type of pushes.
     pub(super) event_type: Option<String>,
     /// The past successes and failures of events, which show whether a failing event is itself the cause.
-    pub(super) evidence: Evidence,
+    pub(super) evidence: CallEvidence,
     /// The circuit breaker of new events.
     pub(super) new_circuit: Circuit,
     /// The circuit breaker of the backlog and the retries.
@@ -161,10 +162,10 @@ pub(super) struct FailureDomain {
     has_answered: bool,
     /// The released row that would be the best next probe, and until when to wait for it. A claim returns
     /// only one batch, and the best row may be many batches behind.
-    awaited_probe: Option<(EventId, Rank, Monotonic)>,
+    awaited_probe: Option<(EventId, CallRank, Monotonic)>,
     /// The youngest row of the backlog that was released in this outage.
-    youngest: Option<Rank>,
-    /// The row with [`Rank::Requested`].
+    youngest: Option<CallRank>,
+    /// The row with [`CallRank::Requested`].
     requested: Option<EventId>,
 }
 
@@ -178,7 +179,7 @@ impl FailureDomain {
 
         Self {
             event_type,
-            evidence: Evidence::default(),
+            evidence: CallEvidence::default(),
             new_circuit: closed(),
             backlog_circuit: closed(),
             backlog_until: None,
@@ -202,18 +203,18 @@ impl FailureDomain {
     }
 
     /// Returns the circuit that decides whether a call of `group` may start. A `Retry-After` applies to all groups.
-    pub(super) fn deciding_circuit(&self, now: Monotonic, group: Group) -> &Circuit {
-        if group == Group::New || self.new_circuit.forbids_probes(now) {
+    pub(super) fn deciding_circuit(&self, now: Monotonic, group: EventGroup) -> &Circuit {
+        if group == EventGroup::New || self.new_circuit.forbids_probes(now) {
             &self.new_circuit
         } else {
             &self.backlog_circuit
         }
     }
 
-    pub(super) const fn circuit_of(&mut self, group: Group) -> &mut Circuit {
+    pub(super) const fn circuit_of(&mut self, group: EventGroup) -> &mut Circuit {
         match group {
-            Group::New => &mut self.new_circuit,
-            Group::Backlog | Group::Retry => &mut self.backlog_circuit,
+            EventGroup::New => &mut self.new_circuit,
+            EventGroup::Backlog | EventGroup::Retry => &mut self.backlog_circuit,
         }
     }
 
@@ -258,7 +259,7 @@ impl FailureDomain {
     }
 
     /// Records an answer which shows that the receiver works. Returns whether the turn of other rows may have changed.
-    pub(super) fn record_response(&mut self, now: Monotonic, call: Call) -> bool {
+    pub(super) fn record_response(&mut self, now: Monotonic, call: CallRole) -> bool {
         let was_healthy = self.is_healthy();
         let was_oldest_first = self.direction.is_oldest_first();
         self.close_circuits(now);
@@ -274,7 +275,7 @@ impl FailureDomain {
         !was_healthy || was_oldest_first != self.direction.is_oldest_first()
     }
 
-    pub(super) fn record_failure(&mut self, now: Monotonic, call: Call) {
+    pub(super) fn record_failure(&mut self, now: Monotonic, call: CallRole) {
         self.failing_since.get_or_insert(now);
         if call.is_oldest_of_backlog() {
             self.direction.record_failure(self.throughput.is_overdue(now, call.started));
@@ -308,14 +309,14 @@ impl FailureDomain {
         }
     }
 
-    pub(super) fn start_probe(&mut self, now: Monotonic, group: Group) {
+    pub(super) fn start_probe(&mut self, now: Monotonic, group: EventGroup) {
         self.circuit_of(group).start_probe();
         let is_requested = self.requested.take().is_some();
         self.recall_probe_at = self.recall_probe_at.map(|_| now);
         match group {
             // The probe is the youngest new event. If it succeeds, that says little about the older ones.
-            Group::New => self.backlog_until = Some(now),
-            Group::Backlog | Group::Retry => {
+            EventGroup::New => self.backlog_until = Some(now),
+            EventGroup::Backlog | EventGroup::Retry => {
                 self.backlog_probes = self.backlog_probes.wrapping_add(1);
                 // A requested probe is an extra one, so the awaited row keeps its turn.
                 if !is_requested {
@@ -325,56 +326,56 @@ impl FailureDomain {
         }
     }
 
-    pub(super) fn group(&self, claim: &Claim, lease: Duration) -> Group {
+    pub(super) fn group(&self, claim: &Claim, lease: Duration) -> EventGroup {
         if Safeguard::UntriedProbe.is_disabled_by_test() {
-            Group::New
+            EventGroup::New
         } else if claim.attempt > 1 || self.evidence.last_failure(&claim.event.id, claim.attempt).is_some() {
-            Group::Retry
+            EventGroup::Retry
         } else if self.backlog_until.is_some_and(|until| created(claim, lease) < nanos(until.since_origin()))
         {
-            Group::Backlog
+            EventGroup::Backlog
         } else {
-            Group::New
+            EventGroup::New
         }
     }
 
     /// Returns the turn of a row whose circuit is closed. A row that has only failed in the outage keeps its place.
-    pub(super) fn turn(&self, claim: &Claim, group: Group) -> Turn {
+    pub(super) fn turn(&self, claim: &Claim, group: EventGroup) -> CallTurn {
         let failed_in_outage = || {
             let failed = self.evidence.last_failure(&claim.event.id, claim.attempt);
             failed.is_some_and(|failed| failed.strikes == 0 && Some(failed.at) <= self.recovered_at)
         };
         match (group, self.direction.is_oldest_first()) {
-            (Group::New, _) | (Group::Backlog, true) => Turn::InOrder,
-            (Group::Backlog, false) => Turn::Reversed,
-            (Group::Retry, true) if failed_in_outage() => Turn::InOrder,
-            (Group::Retry, _) => Turn::Retry,
+            (EventGroup::New, _) | (EventGroup::Backlog, true) => CallTurn::InOrder,
+            (EventGroup::Backlog, false) => CallTurn::Reversed,
+            (EventGroup::Retry, true) if failed_in_outage() => CallTurn::InOrder,
+            (EventGroup::Retry, _) => CallTurn::Retry,
         }
     }
 
     /// The youngest untried event is the least likely to share the cause of the failures. Every second probe of the
     /// backlog takes an arbitrary one instead, in case healthy events lie between two batches of failing ones.
-    pub(super) fn rank(&self, claim: &Claim, group: Group, lease: Duration) -> Rank {
+    pub(super) fn rank(&self, claim: &Claim, group: EventGroup, lease: Duration) -> CallRank {
         let id = &claim.event.id;
         match group {
             _ if self.requested.as_ref() == Some(id) || Safeguard::UntriedProbe.is_disabled_by_test() => {
-                Rank::Requested
+                CallRank::Requested
             }
-            Group::Retry => {
+            EventGroup::Retry => {
                 let failed = self.evidence.last_failure(id, claim.attempt);
-                Rank::Retry(Reverse(failed.map(|failed| (failed.strikes, failed.at)).unwrap_or_default()))
+                CallRank::Retry(Reverse(failed.map(|failed| (failed.strikes, failed.at)).unwrap_or_default()))
             }
-            Group::Backlog if !self.backlog_probes.is_multiple_of(2) => {
+            EventGroup::Backlog if !self.backlog_probes.is_multiple_of(2) => {
                 let mut hasher = DefaultHasher::new();
                 (id.as_str(), self.backlog_probes).hash(&mut hasher);
-                Rank::Untried(hasher.finish().into(), 0, String::new())
+                CallRank::Untried(hasher.finish().into(), 0, String::new())
             }
-            Group::New | Group::Backlog => Rank::by_youth(claim, lease),
+            EventGroup::New | EventGroup::Backlog => CallRank::by_youth(claim, lease),
         }
     }
 
     /// Returns true if the backlog's probe should wait for a released row that ranks above this one.
-    pub(super) fn awaits_better(&self, now: Monotonic, id: &EventId, rank: &Rank) -> bool {
+    pub(super) fn awaits_better(&self, now: Monotonic, id: &EventId, rank: &CallRank) -> bool {
         self.awaited_probe
             .as_ref()
             .is_some_and(|(other, better, until)| now < *until && other != id && better > rank)
@@ -382,12 +383,12 @@ impl FailureDomain {
 
     /// Remembers the best candidate for the backlog's next probe, which is released for `delay`. The probe waits
     /// for that row to be claimed again (see [`Self::awaits_better`]).
-    pub(super) fn expect_back(&mut self, now: Monotonic, id: EventId, rank: Rank, delay: Duration) {
+    pub(super) fn expect_back(&mut self, now: Monotonic, id: EventId, rank: CallRank, delay: Duration) {
         self.awaited_probe = Some((id, rank, now.plus(delay + RETURN_MARGIN)));
     }
 
     /// Records a row of the backlog, and returns whether no younger one was seen in this outage.
-    pub(super) fn record_youngest(&mut self, rank: Rank) -> bool {
+    pub(super) fn record_youngest(&mut self, rank: CallRank) -> bool {
         let is_youngest = self.youngest.as_ref().is_none_or(|youngest| rank >= *youngest);
         if is_youngest {
             self.youngest = Some(rank);

@@ -5,13 +5,13 @@
 //! shown to work, and several strikes prove that the event is the cause.
 //!
 //! For example, A fails, B succeeds, and A fails again: that is A's first strike. The relay asks
-//! [`Evidence::provider_works_for_others`] before a call, and `judge.rs` uses that answer to set
+//! [`CallEvidence::provider_works_for_others`] before a call, and `judge.rs` uses that answer to set
 //! [`FailedCall::strike`] if the call fails.
 
 use std::time::Duration;
 
 use crate::event::EventId;
-use crate::failure::{History, Verdict};
+use crate::failure::{FailureHistory, FailureVerdict};
 use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
@@ -20,14 +20,14 @@ use crate::time::Monotonic;
 const STRIKES_TO_PROVE: u32 = 3;
 /// Maximum number of failed events tracked per failure domain. Further events get no strikes until there is space.
 const FAILED_MAX: usize = 10_000;
-/// How long [`Evidence::recovery`] is kept. Failed events of this age are evicted once there are [`FAILED_MAX`].
+/// How long [`CallEvidence::recovery`] is kept. Failed events of this age are evicted once there are [`FAILED_MAX`].
 const MEMORY: Duration = Duration::from_hours(1);
 
 /// The recent results of this relay's calls in one *failure domain*: the events of an HTTP destination that are
 /// expected to fail together (`domain.rs`).
 #[derive(Debug)]
-pub(super) struct Evidence {
-    failed: History<EventId, Failed>,
+pub(super) struct CallEvidence {
+    failed: FailureHistory<EventId, LastFailedCall>,
     /// When the latest successful call started. Its answer may arrive after an outage has begun, so the end proves less.
     success_started: Option<Monotonic>,
     /// When the latest failed first attempt of any event started. An outage may have begun then, so earlier
@@ -44,7 +44,7 @@ pub(super) struct Evidence {
 
 /// An event whose last attempt failed.
 #[derive(Debug)]
-pub(super) struct Failed {
+pub(super) struct LastFailedCall {
     /// When the attempt ended.
     pub(super) at: Monotonic,
     pub(super) strikes: u32,
@@ -67,10 +67,10 @@ pub(super) struct FailedCall<'a> {
     pub(super) asks_to_wait: bool,
 }
 
-impl Default for Evidence {
+impl Default for CallEvidence {
     fn default() -> Self {
         Self {
-            failed: History::new(FAILED_MAX, MEMORY),
+            failed: FailureHistory::new(FAILED_MAX, MEMORY),
             success_started: None,
             failed_first_attempt_started: None,
             recovery: None,
@@ -80,9 +80,9 @@ impl Default for Evidence {
     }
 }
 
-impl Evidence {
+impl CallEvidence {
     /// Returns the event's last failure, unless a lower attempt count shows that an operator has requeued it.
-    pub(super) fn last_failure(&self, event: &EventId, attempt: u32) -> Option<&Failed> {
+    pub(super) fn last_failure(&self, event: &EventId, attempt: u32) -> Option<&LastFailedCall> {
         self.failed.get(event).filter(|failed| failed.attempt <= attempt)
     }
 
@@ -97,13 +97,13 @@ impl Evidence {
 
     /// Records a failure, and returns `Poison` once the event has enough strikes. The destination's circuits decide
     /// whether the failure is systemic.
-    pub(super) fn record_failure(&mut self, now: Monotonic, call: FailedCall<'_>) -> Verdict {
+    pub(super) fn record_failure(&mut self, now: Monotonic, call: FailedCall<'_>) -> FailureVerdict {
         let before = self.failed.remove(call.event).filter(|failed| failed.attempt <= call.attempt);
         if before.is_none() && call.attempt <= 1 {
             self.failed_first_attempt_started = self.failed_first_attempt_started.max(Some(call.started));
         }
         let strikes = before.as_ref().map_or(0, |failed| failed.strikes).saturating_add(call.strike.into());
-        let failed = Failed {
+        let failed = LastFailedCall {
             at: now,
             strikes,
             error: call.error.into(),
@@ -120,12 +120,12 @@ impl Evidence {
         let needed = STRIKES_TO_PROVE.saturating_mul(recovered.map_or(1, |most| most.saturating_add(2)));
         let is_proven =
             strikes >= needed || (strikes > 0 && Safeguard::RepeatedStrikes.is_disabled_by_test());
-        if is_proven { Verdict::Poison } else { Verdict::Undecided }
+        if is_proven { FailureVerdict::Poison } else { FailureVerdict::Undecided }
     }
 
     pub(super) fn record_success(&mut self, now: Monotonic, event: &EventId, started: Monotonic) {
         self.success_started = self.success_started.max(Some(started));
-        if let Some(Failed { strikes, .. }) = self.failed.remove(event) {
+        if let Some(LastFailedCall { strikes, .. }) = self.failed.remove(event) {
             self.delays_single_events = false;
             if self.recovered_after(now) <= Some(strikes) {
                 self.recovery = Some((strikes, now));

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::answer::Ending;
-use crate::failure::{FailureReason, Verdict};
+use crate::failure::{FailureReason, FailureVerdict};
 use crate::lease::{Pending, PublishId};
 use crate::outcome::{Outcome, UnknownReason};
 use crate::relay::cooperation::route_circuits::route_scope;
@@ -32,23 +32,23 @@ use crate::safeguard::Safeguard;
 use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
 
-use super::domain::{FailureDomain, Group, RECENT_SUCCESS};
+use super::domain::{EventGroup, FailureDomain, RECENT_SUCCESS};
 use super::evidence::FailedCall;
-use super::state::{Call, SILENCE_MAX};
+use super::state::{CallRole, SILENCE_MAX};
 
 /// Maximum interval between checks of an in-doubt call, unless the provider needs longer.
 const IN_DOUBT_POLL: Duration = Duration::from_mins(1);
 
 /// A failure that either the event or the provider may have caused.
 #[derive(Debug)]
-struct Failure {
+struct CallFailure {
     why: String,
-    kind: Kind,
+    kind: FailureKind,
     retry_after: Option<Duration>,
 }
 
 #[derive(Debug)]
-enum Kind {
+enum FailureKind {
     /// The request was not sent, so its content is not the cause.
     Unsent,
     /// The provider answered with an error, and did nothing.
@@ -91,25 +91,29 @@ fn is_final_on_retry(ending: &Ending) -> bool {
     is_final(ending, u32::MAX)
 }
 
-impl Failure {
+impl CallFailure {
     fn refusal(why: String, retry_after: Option<Duration>, is_push: bool) -> Self {
         match FailureReason::parse(&why) {
             // Without `Retry-After`, the circuit's own backoff decides the length of the pause.
-            reason if is_push && reason.http_status() == Some(429) => {
-                Self { why, kind: Kind::RateLimited, retry_after: retry_after.or(Some(Duration::ZERO)) }
-            }
-            FailureReason::Answered(_) => Self { why, kind: Kind::Refused, retry_after },
-            _ => Self { why, kind: Kind::Unsent, retry_after },
+            reason if is_push && reason.http_status() == Some(429) => Self {
+                why,
+                kind: FailureKind::RateLimited,
+                retry_after: retry_after.or(Some(Duration::ZERO)),
+            },
+            FailureReason::Answered(_) => Self { why, kind: FailureKind::Refused, retry_after },
+            _ => Self { why, kind: FailureKind::Unsent, retry_after },
         }
     }
 
     /// Some failed first attempts do not count against their domain, so that bad events do not hide the healthy ones.
-    fn is_tolerated(&self, now: Monotonic, call: Call, domain: &mut FailureDomain) -> bool {
+    fn is_tolerated(&self, now: Monotonic, call: CallRole, domain: &mut FailureDomain) -> bool {
         let is_tolerable = match (&self.kind, call.group) {
-            (Kind::Unsent, _) | (_, Group::Retry) => false,
-            (Kind::HandlerError, Group::New | Group::Backlog) => !call.is_probe(),
-            (kind, Group::Backlog) => domain.may_search_backlog(now, matches!(kind, Kind::Unknown)),
-            (_, Group::New) => false,
+            (FailureKind::Unsent, _) | (_, EventGroup::Retry) => false,
+            (FailureKind::HandlerError, EventGroup::New | EventGroup::Backlog) => !call.is_probe(),
+            (kind, EventGroup::Backlog) => {
+                domain.may_search_backlog(now, matches!(kind, FailureKind::Unknown))
+            }
+            (_, EventGroup::New) => false,
         };
         is_tolerable && self.retry_after.is_none() && domain.tolerate_failure()
     }
@@ -124,7 +128,7 @@ impl Failure {
             }
         };
         let is_handler_error = is_push && FailureReason::parse(&cause).http_status() == Some(500);
-        let kind = if is_handler_error { Kind::HandlerError } else { Kind::Unknown };
+        let kind = if is_handler_error { FailureKind::HandlerError } else { FailureKind::Unknown };
         Self { why: FailureReason::Unknown(&cause).into(), kind, retry_after }
     }
 }
@@ -146,7 +150,7 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    fn settle_call(&mut self, now: Monotonic, publish: InFlight, call: Call, outcome: Outcome) {
+    fn settle_call(&mut self, now: Monotonic, publish: InFlight, call: CallRole, outcome: Outcome) {
         let name = &publish.route.destination;
         let event = &publish.pending.event.id;
         let failure = match outcome {
@@ -177,21 +181,21 @@ impl<D: RandomSource> Relay<D> {
 
             // Either the event or the provider may have caused these.
             Outcome::Refused { reason, retry_after } => {
-                Failure::refusal(reason, retry_after, self.routes.is_push(&publish.pending.event, name))
+                CallFailure::refusal(reason, retry_after, self.routes.is_push(&publish.pending.event, name))
             }
-            Outcome::Unroutable { text, .. } => Failure {
+            Outcome::Unroutable { text, .. } => CallFailure {
                 why: FailureReason::Unroutable(&text).into(),
-                kind: Kind::Unroutable,
+                kind: FailureKind::Unroutable,
                 retry_after: None,
             },
             Outcome::Declined { reason, ending, .. } => {
-                Failure { why: reason, kind: Kind::Rejected(ending), retry_after: None }
+                CallFailure { why: reason, kind: FailureKind::Rejected(ending), retry_after: None }
             }
             Outcome::Doubtful { reason, again } => {
-                Failure { why: reason, kind: Kind::Busy, retry_after: again }
+                CallFailure { why: reason, kind: FailureKind::Busy, retry_after: again }
             }
             Outcome::Unknown(unknown) => {
-                Failure::in_doubt(&unknown, self.routes.is_push(&publish.pending.event, name))
+                CallFailure::in_doubt(&unknown, self.routes.is_push(&publish.pending.event, name))
             }
         };
         self.call_failed(now, publish, call, failure);
@@ -199,7 +203,7 @@ impl<D: RandomSource> Relay<D> {
 
     /// Records that the provider has answered, even with a rejection. That closes its circuits, and may wake the rows
     /// that have waited for its recovery.
-    fn record_answer(&mut self, now: Monotonic, publish: &InFlight, call: Call) {
+    fn record_answer(&mut self, now: Monotonic, publish: &InFlight, call: CallRole) {
         let settlements = self.queued_settlements;
         let destination = self.destination(&publish.route.destination);
         destination.circuit.record_response(now);
@@ -263,13 +267,13 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// Records a failed call, updates the circuit breakers, and settles the row.
-    fn call_failed(&mut self, now: Monotonic, publish: InFlight, call: Call, failure: Failure) {
-        let failure = Failure { why: self.reason_for(&publish, failure.why), ..failure };
+    fn call_failed(&mut self, now: Monotonic, publish: InFlight, call: CallRole, failure: CallFailure) {
+        let failure = CallFailure { why: self.reason_for(&publish, failure.why), ..failure };
         let name = &publish.route.destination;
         let blame = self.blame_event(now, &publish, call, &failure);
 
         self.http(name).schedule.invalidate();
-        if !matches!(failure.kind, Kind::Busy) {
+        if !matches!(failure.kind, FailureKind::Busy) {
             let domain = &mut self.http(name)[call.domain];
             domain.record_failure(now, call);
             // A failure that does not point to the event counts against its domain.
@@ -288,17 +292,26 @@ impl<D: RandomSource> Relay<D> {
         }
 
         let settlement = publish.pending.settle(to);
-        let settlement =
-            if let Kind::Rejected(ending) = failure.kind { settlement.declined(ending) } else { settlement };
+        let settlement = if let FailureKind::Rejected(ending) = failure.kind {
+            settlement.declined(ending)
+        } else {
+            settlement
+        };
         self.push_settlement(now, settlement);
     }
 
     /// Adds a failure to the evidence, and decides how it counts against its event.
-    fn blame_event(&mut self, now: Monotonic, publish: &InFlight, call: Call, failure: &Failure) -> Blame {
+    fn blame_event(
+        &mut self,
+        now: Monotonic,
+        publish: &InFlight,
+        call: CallRole,
+        failure: &CallFailure,
+    ) -> Blame {
         let name = &publish.route.destination;
         let Pending { event, attempt, .. } = &publish.pending;
         let is_requested_wait = failure.retry_after.is_some() && self.routes.is_push(event, name);
-        let may_count = !matches!(failure.kind, Kind::Unsent) && !is_requested_wait;
+        let may_count = !matches!(failure.kind, FailureKind::Unsent) && !is_requested_wait;
         let has_limit = may_count && self.routes.has_attempt_limit(event, name);
 
         let http = self.http(name);
@@ -315,10 +328,10 @@ impl<D: RandomSource> Relay<D> {
             error: &failure.why,
             started: call.started,
             strike: is_strike,
-            in_doubt: matches!(failure.kind, Kind::Unknown | Kind::HandlerError),
-            asks_to_wait: failure.retry_after.is_some() && !matches!(failure.kind, Kind::Busy),
+            in_doubt: matches!(failure.kind, FailureKind::Unknown | FailureKind::HandlerError),
+            asks_to_wait: failure.retry_after.is_some() && !matches!(failure.kind, FailureKind::Busy),
         };
-        let is_proven = domain.evidence.record_failure(now, failed) == Verdict::Poison && may_count;
+        let is_proven = domain.evidence.record_failure(now, failed) == FailureVerdict::Poison && may_count;
         if !has_limit {
             return Blame { counts_attempt: is_strike, is_strike, is_proven };
         }
@@ -332,12 +345,12 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// A retry counts the attempt, and a release does not.
-    fn choose_transition(&mut self, publish: &InFlight, failure: &Failure, blame: Blame) -> Transition {
+    fn choose_transition(&mut self, publish: &InFlight, failure: &CallFailure, blame: Blame) -> Transition {
         let name = &publish.route.destination;
         let Pending { ref event, attempt, age, .. } = publish.pending;
         let policy = self.retry_policy(event, name);
         let why = failure.why.clone();
-        let is_busy = matches!(failure.kind, Kind::Busy);
+        let is_busy = matches!(failure.kind, FailureKind::Busy);
 
         // A handler gets the delay that it requests, unless that is too short to replace the backoff.
         let mut asked = failure.retry_after.map(capped_retry_after);
@@ -359,14 +372,14 @@ impl<D: RandomSource> Relay<D> {
 
         // These failures are dead-lettered once proven, whatever attempts are left.
         let skips_retries = match failure.kind {
-            Kind::Rejected(_) => true,
-            Kind::Unroutable => policy.unroutable == UnroutablePolicy::Dead,
-            Kind::Unsent
-            | Kind::Refused
-            | Kind::RateLimited
-            | Kind::HandlerError
-            | Kind::Unknown
-            | Kind::Busy => false,
+            FailureKind::Rejected(_) => true,
+            FailureKind::Unroutable => policy.unroutable == UnroutablePolicy::Dead,
+            FailureKind::Unsent
+            | FailureKind::Refused
+            | FailureKind::RateLimited
+            | FailureKind::HandlerError
+            | FailureKind::Unknown
+            | FailureKind::Busy => false,
         };
         let is_out_of_attempts = skips_retries || policy.exhausted(attempt, age);
 
@@ -384,15 +397,21 @@ impl<D: RandomSource> Relay<D> {
 
     /// Counts a failure towards the backlog's circuit, and towards the circuit for new events if it was the
     /// call of a new event or had a `Retry-After`.
-    fn count_against_domain(&mut self, now: Monotonic, publish: &InFlight, call: Call, failure: &Failure) {
+    fn count_against_domain(
+        &mut self,
+        now: Monotonic,
+        publish: &InFlight,
+        call: CallRole,
+        failure: &CallFailure,
+    ) {
         let name = &publish.route.destination;
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
         destination.note_cause(&failure.why);
         let http = destination.policy.http_mut();
-        http.last_answer.take_if(|_| matches!(failure.kind, Kind::Unsent));
+        http.last_answer.take_if(|_| matches!(failure.kind, FailureKind::Unsent));
         let are_other_types_down = http.are_other_types_down(call.domain);
         let domain = &mut http[call.domain];
-        domain.is_rate_limited = matches!(failure.kind, Kind::RateLimited);
+        domain.is_rate_limited = matches!(failure.kind, FailureKind::RateLimited);
         domain.unavailable_reason.clone_from(&destination.unavailable_reason);
         let was_closed = domain.new_circuit.is_healthy();
 
@@ -404,8 +423,9 @@ impl<D: RandomSource> Relay<D> {
         }
 
         // A rejected first attempt leaves nothing in doubt, so keep searching for a healthy event.
-        let refused = matches!(failure.kind, Kind::Refused | Kind::Unroutable | Kind::Rejected(_));
-        let backlog_opened = if refused && call.is_probe() && call.group == Group::Backlog {
+        let refused =
+            matches!(failure.kind, FailureKind::Refused | FailureKind::Unroutable | FailureKind::Rejected(_));
+        let backlog_opened = if refused && call.is_probe() && call.group == EventGroup::Backlog {
             domain.backlog_circuit.record_failure_without_backoff(now, pause, &mut self.draw);
             false
         } else {
@@ -413,7 +433,7 @@ impl<D: RandomSource> Relay<D> {
         };
 
         // A call that started before the circuit opened does not count as its probe.
-        let tests_new_events = call.group == Group::New && (was_closed || call.is_probe());
+        let tests_new_events = call.group == EventGroup::New && (was_closed || call.is_probe());
         let opened = (tests_new_events || pause.is_some())
             && domain.new_circuit.record_failure(now, pause, &mut self.draw);
         if opened && was_closed {
@@ -439,16 +459,16 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// Updates the totals, and logs an event that is unroutable or fails while others succeed.
-    fn note_failure(&mut self, now: Monotonic, publish: &InFlight, failure: &Failure, strike: bool) {
+    fn note_failure(&mut self, now: Monotonic, publish: &InFlight, failure: &CallFailure, strike: bool) {
         match failure.kind {
-            Kind::Unsent | Kind::Refused | Kind::RateLimited => self.totals.refused += 1,
-            Kind::Unknown | Kind::HandlerError => self.totals.unknown += 1,
-            Kind::Unroutable => self.totals.unroutable += 1,
-            Kind::Busy | Kind::Rejected(_) => {}
+            FailureKind::Unsent | FailureKind::Refused | FailureKind::RateLimited => self.totals.refused += 1,
+            FailureKind::Unknown | FailureKind::HandlerError => self.totals.unknown += 1,
+            FailureKind::Unroutable => self.totals.unroutable += 1,
+            FailureKind::Busy | FailureKind::Rejected(_) => {}
         }
         let name = &publish.route.destination;
         let event = &publish.pending.event;
-        let unroutable = matches!(failure.kind, Kind::Unroutable);
+        let unroutable = matches!(failure.kind, FailureKind::Unroutable);
         if (strike || unroutable) && self.log_limiter.should_log(now, Some(name), &event.event_type) {
             let report = if strike { Report::Accused } else { Report::Unroutable };
             self.report(report(event.id.clone(), name.clone(), failure.why.clone()));

@@ -5,9 +5,9 @@
 //!
 //! - A *domain* is a set of events that are expected to fail together, with its own circuit breakers. An open circuit
 //!   admits only an occasional call, the *probe*.
-//! - A row's [`Group`] is its history: new, in the backlog of an outage, or a retry. It selects the circuit.
-//! - A row's [`Turn`] is its priority class in the queue.
-//! - A row's [`Rank`] estimates how likely it is to succeed as a probe.
+//! - A row's [`EventGroup`] is its history: new, in the backlog of an outage, or a retry. It selects the circuit.
+//! - A row's [`CallTurn`] is its priority class in the queue.
+//! - A row's [`CallRank`] estimates how likely it is to succeed as a probe.
 //!
 //! Whenever the queue or a circuit changes, `review_queue` gives each row its turn, and sorts the queue by it. It
 //! releases the rows behind an open circuit to their table (`wait.rs`), so that claims go on and find the
@@ -26,15 +26,15 @@ use crate::relay::failures::recall::SHORT_WAIT;
 use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
-use super::domain::{FailureDomain, Group, Rank, Turn, creation_key, creation_key_with_id};
-use super::schedule::{Row, Schedule};
-use super::state::{Call, DomainId};
-use super::wait::Until;
+use super::domain::{CallRank, CallTurn, EventGroup, FailureDomain, creation_key, creation_key_with_id};
+use super::schedule::{CallSchedule, ReviewedRow};
+use super::state::{CallRole, DomainId};
+use super::wait::WaitUntil;
 
 impl DestinationState {
     /// Returns the circuit that decides whether a call may start. That is a circuit of the domain, unless the whole
     /// destination is unavailable or has sent a `Retry-After`.
-    pub(super) fn deciding_circuit(&self, now: Monotonic, domain: DomainId, group: Group) -> &Circuit {
+    pub(super) fn deciding_circuit(&self, now: Monotonic, domain: DomainId, group: EventGroup) -> &Circuit {
         if self.circuit.forbids_probes(now) {
             &self.circuit
         } else {
@@ -80,7 +80,7 @@ impl<D: RandomSource> Relay<D> {
         let name = &route.destination.clone();
         let (call, admission) = self.plan_call(now, name, &claim);
         if matches!(admission, Admission::Wait(_)) {
-            self.release_blocked(now, name, (call.domain, call.group), claim, Until::NextProbe);
+            self.release_blocked(now, name, (call.domain, call.group), claim, WaitUntil::NextProbe);
             return None;
         }
 
@@ -117,7 +117,7 @@ impl<D: RandomSource> Relay<D> {
         now: Monotonic,
         name: &DestinationName,
         claim: &Claim,
-    ) -> (Call, Admission) {
+    ) -> (CallRole, Admission) {
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
         let id = destination.policy.http_mut().domain_of(now, &self.routes, name, claim.event());
         // An operator or a recall has made this released row due ahead of time, so it may probe at once.
@@ -127,34 +127,34 @@ impl<D: RandomSource> Relay<D> {
         let domain = &destination.policy.http()[id];
         let group = domain.group(claim, self.settings.lease);
         let admission = destination.deciding_circuit(now, id, group).admission(now);
-        let turn = if admission == Admission::Full { domain.turn(claim, group) } else { Turn::Probe };
+        let turn = if admission == Admission::Full { domain.turn(claim, group) } else { CallTurn::Probe };
         let provider_works_for_others =
             domain.evidence.provider_works_for_others(&claim.event.id, claim.attempt);
-        (Call { started: now, domain: id, group, turn, provider_works_for_others }, admission)
+        (CallRole { started: now, domain: id, group, turn, provider_works_for_others }, admission)
     }
 
     /// Rebuilds the queue in the order of the turns, and releases the rows that cannot be called soon.
     fn review_queue(&mut self, now: Monotonic, name: &DestinationName) {
         let DestinationState { waiting, policy, .. } = self.destination(name);
         // Rows with equal creation times would otherwise stay reversed when the backlog is sent oldest first again.
-        waiting.make_contiguous()[policy.http().schedule.positions(Turn::Reversed)].reverse();
+        waiting.make_contiguous()[policy.http().schedule.positions(CallTurn::Reversed)].reverse();
 
         let mut kept = Vec::with_capacity(waiting.len());
         // The rows behind each open circuit. A domain has one for risky calls, and one for the others.
-        let mut blocked: BTreeMap<(DomainId, bool), Vec<Row>> = BTreeMap::new();
+        let mut blocked: BTreeMap<(DomainId, bool), Vec<ReviewedRow>> = BTreeMap::new();
         while let Some((claim, route)) = self.destination(name).dequeue() {
             // Too little of the lease is left for the call's timeout. A new claim brings a full lease.
             if self.would_be_cut_short(now, &claim, name) {
                 self.push_settlement(now, claim.release(Duration::ZERO, ""));
                 continue;
             }
-            let (Call { domain, group, turn, .. }, admission) = self.plan_call(now, name, &claim);
+            let (CallRole { domain, group, turn, .. }, admission) = self.plan_call(now, name, &claim);
             let rows = if admission == Admission::Full {
                 &mut kept
             } else {
                 blocked.entry((domain, group.is_risky())).or_default()
             };
-            rows.push(Row { claim, route, domain, group, turn });
+            rows.push(ReviewedRow { claim, route, domain, group, turn });
         }
         for ((domain, _), rows) in blocked {
             kept.extend(self.choose_probe(now, name, domain, rows));
@@ -164,9 +164,9 @@ impl<D: RandomSource> Relay<D> {
         self.postpone_slow_types(now, name, &mut kept);
         self.release_behind_hanging_calls(now, name, &mut kept);
 
-        let schedule = Schedule::new(now, &kept, self.settings.lease);
+        let schedule = CallSchedule::new(now, &kept, self.settings.lease);
         let destination = self.destination(name);
-        for Row { claim, route, .. } in kept {
+        for ReviewedRow { claim, route, .. } in kept {
             destination.queue(claim, route);
         }
         destination.policy.http_mut().schedule = schedule;
@@ -181,8 +181,8 @@ impl<D: RandomSource> Relay<D> {
         now: Monotonic,
         name: &DestinationName,
         id: DomainId,
-        rows: Vec<Row>,
-    ) -> Option<Row> {
+        rows: Vec<ReviewedRow>,
+    ) -> Option<ReviewedRow> {
         let lease = self.settings.lease;
         let destination = self.destination(name);
         let is_probe_due =
@@ -192,15 +192,15 @@ impl<D: RandomSource> Relay<D> {
         let best_id = rows[best].claim.event.id.clone();
         let best_group = rows[best].group;
         // An earlier review may have released an even better row, for which the backlog's probe waits.
-        let best_may_probe = best_group == Group::New || !domain.awaits_better(now, &best_id, &rank);
+        let best_may_probe = best_group == EventGroup::New || !domain.awaits_better(now, &best_id, &rank);
         let youngest = record_youngest_of_backlog(domain, &rows, lease);
         // The turn with which the best row stays in the queue, if it does.
         let kept_turn = if best_may_probe && is_probe_due {
-            Some(Turn::Probe)
-        } else if best_group == Group::Backlog && domain.has_just_worked(now) {
+            Some(CallTurn::Probe)
+        } else if best_group == EventGroup::Backlog && domain.has_just_worked(now) {
             // Each success of a new event closes the circuit for a few calls. Released rows return in the same order,
             // so this one could otherwise be claimed just too late every time.
-            Some(Turn::Blocked)
+            Some(CallTurn::Blocked)
         } else {
             None
         };
@@ -209,14 +209,17 @@ impl<D: RandomSource> Relay<D> {
         let mut backlog_probe_delay = None;
         for (position, row) in rows.into_iter().enumerate() {
             if let Some(turn) = kept_turn.filter(|_| position == best) {
-                kept = Some(Row { turn, ..row });
+                kept = Some(ReviewedRow { turn, ..row });
                 continue;
             }
             let is_next_probe = position == best && best_may_probe;
-            let until =
-                if is_next_probe || Some(position) == youngest { Until::NextProbe } else { Until::Recovery };
+            let until = if is_next_probe || Some(position) == youngest {
+                WaitUntil::NextProbe
+            } else {
+                WaitUntil::Recovery
+            };
             let delay = self.release_blocked(now, name, (id, row.group), row.claim, until);
-            if is_next_probe && best_group != Group::New {
+            if is_next_probe && best_group != EventGroup::New {
                 backlog_probe_delay = Some(delay);
             }
         }
@@ -228,26 +231,33 @@ impl<D: RandomSource> Relay<D> {
 
     /// While a risky call hangs, shortens a long queue by releasing its last backlog rows and retries. They would
     /// otherwise fill the relay, and stop the claims that find new events.
-    fn release_behind_hanging_calls(&mut self, now: Monotonic, name: &DestinationName, rows: &mut Vec<Row>) {
+    fn release_behind_hanging_calls(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        rows: &mut Vec<ReviewedRow>,
+    ) {
         let batch_rows = self.sizes().batch_rows as usize;
         // Keep half of the row count at which the relay would stop claiming or start releasing new rows.
         let rows_max =
             if self.destinations.len() > 1 { batch_rows } else { self.sizes().held_rows - batch_rows } / 2;
         let http = self.destinations[name].policy.http();
-        let hangs =
-            |call: &Call| call.group.is_risky() && http[call.domain].throughput.is_overdue(now, call.started);
+        let hangs = |call: &CallRole| {
+            call.group.is_risky() && http[call.domain].throughput.is_overdue(now, call.started)
+        };
         if rows.len() <= rows_max || !http.calls.values().any(hangs) {
             return;
         }
 
-        let is_releasable =
-            |row: &Row| row.group.is_risky() && !matches!(row.turn, Turn::Probe | Turn::Blocked);
+        let is_releasable = |row: &ReviewedRow| {
+            row.group.is_risky() && !matches!(row.turn, CallTurn::Probe | CallTurn::Blocked)
+        };
         // The first of these rows stays, and gets the next free slot.
         let releasable =
             (0..rows.len()).filter(|position| is_releasable(&rows[*position])).skip(1).collect::<Vec<_>>();
         let excess_rows = rows.len() - rows_max;
         let Some(&from) = releasable.get(releasable.len().saturating_sub(excess_rows)) else { return };
-        for Row { claim, .. } in rows.extract_if(from.., |row| is_releasable(row)) {
+        for ReviewedRow { claim, .. } in rows.extract_if(from.., |row| is_releasable(row)) {
             let delay = self.destination(name).return_delay(now, SHORT_WAIT);
             self.push_settlement(now, claim.release(delay, ""));
         }
@@ -255,7 +265,11 @@ impl<D: RandomSource> Relay<D> {
 }
 
 /// Returns the rank and position of the best row for a probe. Among equal ranks, that is the first row.
-fn highest_ranked(domain: &FailureDomain, rows: &[Row], lease: Duration) -> Option<(Rank, usize)> {
+fn highest_ranked(
+    domain: &FailureDomain,
+    rows: &[ReviewedRow],
+    lease: Duration,
+) -> Option<(CallRank, usize)> {
     let ranked =
         rows.iter().enumerate().map(|(position, row)| (domain.rank(&row.claim, row.group, lease), position));
     ranked.rev().max_by(|(one, _), (other, _)| one.cmp(other))
@@ -263,42 +277,47 @@ fn highest_ranked(domain: &FailureDomain, rows: &[Row], lease: Duration) -> Opti
 
 /// Records the youngest row of the backlog among `rows`. Returns its position, unless the domain has seen a younger
 /// one in this outage. Every second probe takes the youngest row, so that row must come back soon.
-fn record_youngest_of_backlog(domain: &mut FailureDomain, rows: &[Row], lease: Duration) -> Option<usize> {
-    let backlog = rows.iter().enumerate().filter(|(_, row)| row.group == Group::Backlog);
+fn record_youngest_of_backlog(
+    domain: &mut FailureDomain,
+    rows: &[ReviewedRow],
+    lease: Duration,
+) -> Option<usize> {
+    let backlog = rows.iter().enumerate().filter(|(_, row)| row.group == EventGroup::Backlog);
     let (rank, position) =
-        backlog.map(|(position, row)| (Rank::by_youth(&row.claim, lease), position)).max()?;
+        backlog.map(|(position, row)| (CallRank::by_youth(&row.claim, lease), position)).max()?;
     domain.record_youngest(rank).then_some(position)
 }
 
 /// Puts a new event into the backlog if its aggregate has rows there, so that it does not take the slot of new events.
-fn keep_aggregates_together(rows: &mut [Row]) {
-    let backlog = rows.iter().filter(|row| row.turn == Turn::InOrder && row.group.is_risky());
-    let in_backlog: HashSet<_> = backlog.filter_map(Row::aggregate).collect();
-    let follows =
-        |row: &Row| row.turn == Turn::InOrder && row.aggregate().is_some_and(|it| in_backlog.contains(&it));
+fn keep_aggregates_together(rows: &mut [ReviewedRow]) {
+    let backlog = rows.iter().filter(|row| row.turn == CallTurn::InOrder && row.group.is_risky());
+    let in_backlog: HashSet<_> = backlog.filter_map(ReviewedRow::aggregate).collect();
+    let follows = |row: &ReviewedRow| {
+        row.turn == CallTurn::InOrder && row.aggregate().is_some_and(|it| in_backlog.contains(&it))
+    };
     let followers: Vec<_> = (0..rows.len()).filter(|position| follows(&rows[*position])).collect();
     for position in followers {
-        rows[position].group = Group::Backlog;
+        rows[position].group = EventGroup::Backlog;
     }
 }
 
-fn sort_by_turn(rows: &mut [Row], lease: Duration) {
-    if rows.iter().all(|row| row.turn == Turn::InOrder && row.group == Group::New) {
+fn sort_by_turn(rows: &mut [ReviewedRow], lease: Duration) {
+    if rows.iter().all(|row| row.turn == CallTurn::InOrder && row.group == EventGroup::New) {
         return;
     }
 
     keep_aggregates_together(rows);
     // The sort is stable, so new events and retries stay in the order of their claims.
-    let class = |row: &Row| (row.turn, row.group == Group::New);
+    let class = |row: &ReviewedRow| (row.turn, row.group == EventGroup::New);
     rows.sort_by(|one, other| {
         class(one).cmp(&class(other)).then_with(|| match one.turn {
-            Turn::InOrder if one.group.is_risky() => {
+            CallTurn::InOrder if one.group.is_risky() => {
                 creation_key(&one.claim, lease).cmp(&creation_key(&other.claim, lease))
             }
-            Turn::Reversed => {
+            CallTurn::Reversed => {
                 creation_key_with_id(&other.claim, lease).cmp(&creation_key_with_id(&one.claim, lease))
             }
-            Turn::Probe | Turn::InOrder | Turn::Retry | Turn::Blocked => Ordering::Equal,
+            CallTurn::Probe | CallTurn::InOrder | CallTurn::Retry | CallTurn::Blocked => Ordering::Equal,
         })
     });
 }

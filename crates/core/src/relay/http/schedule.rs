@@ -1,6 +1,6 @@
 //! Chooses the queued row that gets a free *slot*, one of the concurrent calls of an HTTP destination.
 //!
-//! The event type with the fewest running calls goes next, and among its rows the [`Turn`] decides. All events of a
+//! The event type with the fewest running calls goes next, and among its rows the [`CallTurn`] decides. All events of a
 //! provider count as one type.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -11,22 +11,22 @@ use crate::lease::Claim;
 use crate::route::Route;
 use crate::time::Monotonic;
 
-use super::domain::{Group, Turn, creation_key};
+use super::domain::{CallTurn, EventGroup, creation_key};
 use super::state::{DomainId, HttpPolicy};
 
 /// An unchanged queue is reviewed at most this often, because probes become due and leases run out.
 const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A row under review.
-pub(super) struct Row {
+pub(super) struct ReviewedRow {
     pub(super) claim: Claim,
     pub(super) route: Route,
     pub(super) domain: DomainId,
-    pub(super) group: Group,
-    pub(super) turn: Turn,
+    pub(super) group: EventGroup,
+    pub(super) turn: CallTurn,
 }
 
-impl Row {
+impl ReviewedRow {
     pub(super) fn aggregate(&self) -> Option<(Option<&str>, &str)> {
         let aggregate = &self.claim.event.aggregate;
         Some((aggregate.kind.as_deref(), aggregate.id.as_deref()?))
@@ -35,19 +35,19 @@ impl Row {
     /// Returns whether the row keeps the order of its aggregate, unlike a retry, a probe, or a provider's reversed backlog.
     pub(super) fn is_in_line(&self) -> bool {
         match self.turn {
-            Turn::InOrder => true,
-            Turn::Reversed => self.domain != DomainId::SHARED,
-            Turn::Probe | Turn::Retry | Turn::Blocked => false,
+            CallTurn::InOrder => true,
+            CallTurn::Reversed => self.domain != DomainId::SHARED,
+            CallTurn::Probe | CallTurn::Retry | CallTurn::Blocked => false,
         }
     }
 }
 
 /// The result of the last review.
 #[derive(Debug, Default)]
-pub(crate) struct Schedule {
+pub(crate) struct CallSchedule {
     /// An entry for each row of `DestinationState::waiting`, at the same position. They are sorted by turn.
-    entries: VecDeque<Entry>,
-    /// Whether each reviewed row is still queued, by [`Entry::number`].
+    entries: VecDeque<ScheduleEntry>,
+    /// Whether each reviewed row is still queued, by [`ScheduleEntry::number`].
     is_queued: Vec<bool>,
     /// The number of queued rows of each domain, including those that were claimed since the review.
     pub(super) rows: BTreeMap<DomainId, usize>,
@@ -55,20 +55,20 @@ pub(crate) struct Schedule {
 }
 
 #[derive(Debug)]
-struct Entry {
+struct ScheduleEntry {
     /// The row's position at the review.
     number: usize,
     domain: DomainId,
-    group: Group,
-    turn: Turn,
+    group: EventGroup,
+    turn: CallTurn,
     /// The number of the aggregate's previous row, which must start first.
     predecessor: Option<usize>,
 }
 
-impl Schedule {
-    pub(super) fn new(now: Monotonic, rows: &[Row], lease: Duration) -> Self {
+impl CallSchedule {
+    pub(super) fn new(now: Monotonic, rows: &[ReviewedRow], lease: Duration) -> Self {
         let entries = rows.iter().zip(predecessors(rows, lease)).enumerate();
-        let entries = entries.map(|(number, (row, predecessor))| Entry {
+        let entries = entries.map(|(number, (row, predecessor))| ScheduleEntry {
             number,
             domain: row.domain,
             group: row.group,
@@ -103,13 +103,13 @@ impl Schedule {
         self.rows.get(&id).copied().unwrap_or_default()
     }
 
-    pub(super) fn positions(&self, turn: Turn) -> Range<usize> {
+    pub(super) fn positions(&self, turn: CallTurn) -> Range<usize> {
         self.entries.partition_point(|entry| entry.turn < turn)
             ..self.entries.partition_point(|entry| entry.turn <= turn)
     }
 
     /// Returns the position of the first row with this turn that is chosen, and has no queued predecessor.
-    fn first(&self, turn: Turn, is_chosen: impl Fn(&Entry) -> bool) -> Option<usize> {
+    fn first(&self, turn: CallTurn, is_chosen: impl Fn(&ScheduleEntry) -> bool) -> Option<usize> {
         self.positions(turn).find(|position| {
             let entry = &self.entries[*position];
             is_chosen(entry) && entry.predecessor.is_none_or(|number| !self.is_queued[number])
@@ -148,32 +148,34 @@ impl HttpPolicy {
     /// Returns the position of the next row among those of the chosen domains.
     fn next_by_turn(&self, is_chosen: impl Fn(DomainId) -> bool) -> Option<usize> {
         let first = |turn| self.schedule.first(turn, |entry| is_chosen(entry.domain));
-        let first_new =
-            |turn| self.schedule.first(turn, |entry| entry.group == Group::New && is_chosen(entry.domain));
+        let first_new = |turn| {
+            self.schedule.first(turn, |entry| entry.group == EventGroup::New && is_chosen(entry.domain))
+        };
         let risky = || self.calls.values().filter(|call| call.group.is_risky() && is_chosen(call.domain));
-        let new = first_new(Turn::InOrder);
+        let new = first_new(CallTurn::InOrder);
 
         // Risky calls may hang until their deadline, so they leave one slot to new events, unless there is only one.
         let risky_calls = risky().count();
         if risky_calls >= self.shared_slots().saturating_sub(1).max(1) {
-            return first_new(Turn::Probe).or(new);
+            return first_new(CallTurn::Probe).or(new);
         }
 
         // Probes go first, because they can end an outage. A risky one does not take the only slot from a new event.
         let has_spare_slot = new.is_none() || self.limits.window > 1;
-        let probe = first_new(Turn::Probe).or_else(|| first(Turn::Probe).filter(|_| has_spare_slot));
+        let probe = first_new(CallTurn::Probe).or_else(|| first(CallTurn::Probe).filter(|_| has_spare_slot));
 
         // Retries and a reversed backlog come last, but one call at a time goes ahead, so that they do not starve.
         let may_go_ahead = |turn| match new {
             Some(_) => has_spare_slot && risky_calls == 0,
             None => risky().all(|call| call.turn != turn),
         };
-        let ahead = [Turn::Retry, Turn::Reversed].into_iter().filter(|turn| may_go_ahead(*turn));
-        probe.or_else(|| ahead.chain([Turn::InOrder, Turn::Reversed, Turn::Retry]).find_map(first))
+        let ahead = [CallTurn::Retry, CallTurn::Reversed].into_iter().filter(|turn| may_go_ahead(*turn));
+        probe
+            .or_else(|| ahead.chain([CallTurn::InOrder, CallTurn::Reversed, CallTurn::Retry]).find_map(first))
     }
 }
 
-pub(super) fn count_by_domain(rows: &[Row]) -> BTreeMap<DomainId, usize> {
+pub(super) fn count_by_domain(rows: &[ReviewedRow]) -> BTreeMap<DomainId, usize> {
     let mut counts = BTreeMap::new();
     for row in rows {
         *counts.entry(row.domain).or_default() += 1;
@@ -182,9 +184,9 @@ pub(super) fn count_by_domain(rows: &[Row]) -> BTreeMap<DomainId, usize> {
 }
 
 /// Returns for each row the position of the previous row of its aggregate, unless the queue keeps that order anyway.
-pub(super) fn predecessors(rows: &[Row], lease: Duration) -> Vec<Option<usize>> {
+pub(super) fn predecessors(rows: &[ReviewedRow], lease: Duration) -> Vec<Option<usize>> {
     let mut predecessors = vec![None; rows.len()];
-    if rows.iter().all(|row| row.domain == rows[0].domain && row.turn != Turn::Reversed) {
+    if rows.iter().all(|row| row.domain == rows[0].domain && row.turn != CallTurn::Reversed) {
         return predecessors;
     }
 

@@ -12,15 +12,15 @@ use std::ops::{Index, IndexMut};
 use std::time::Duration;
 
 use crate::event::{Event, EventId};
-use crate::failure::History;
+use crate::failure::FailureHistory;
 use crate::lease::{Claim, PublishId};
 use crate::ports::Claimed;
 use crate::relay::failures::recall::{EventTypes, POSTPONEMENT_MAX};
 use crate::route::{DestinationName, Limits, RouteTable};
 use crate::time::Monotonic;
 
-use super::domain::{FailureDomain, Group, Turn};
-use super::schedule::Schedule;
+use super::domain::{CallTurn, EventGroup, FailureDomain};
+use super::schedule::CallSchedule;
 use super::wait::Waking;
 
 /// Maximum number of event types with their own domain. Further types use [`DomainId::SHARED`] and obey its
@@ -45,25 +45,25 @@ impl DomainId {
 
 /// The role of an HTTP call that is in flight.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Call {
+pub(super) struct CallRole {
     pub(super) started: Monotonic,
     pub(super) domain: DomainId,
     /// Whether the event is new, in the backlog or a retry. This selects the domain's circuit.
-    pub(super) group: Group,
+    pub(super) group: EventGroup,
     /// The priority with which the row left the queue.
-    pub(super) turn: Turn,
+    pub(super) turn: CallTurn,
     /// Whether other events showed a working provider between this event's last failure and this call. Only then can
     /// another failure count against the event (`evidence.rs`).
     pub(super) provider_works_for_others: bool,
 }
 
-impl Call {
+impl CallRole {
     pub(super) fn is_oldest_of_backlog(self) -> bool {
-        self.turn == Turn::InOrder && self.group.is_risky()
+        self.turn == CallTurn::InOrder && self.group.is_risky()
     }
 
     pub(super) const fn is_probe(self) -> bool {
-        matches!(self.turn, Turn::Probe)
+        matches!(self.turn, CallTurn::Probe)
     }
 }
 
@@ -71,18 +71,18 @@ impl Call {
 pub(crate) struct HttpPolicy {
     pub(crate) limits: Limits,
     /// The calls in flight.
-    pub(super) calls: BTreeMap<PublishId, Call>,
+    pub(super) calls: BTreeMap<PublishId, CallRole>,
     /// When the latest answered call started. A request that cannot be sent resets it.
     pub(super) last_answer: Option<Monotonic>,
     domains: Vec<FailureDomain>,
     by_type: BTreeMap<String, DomainId>,
     uses_shared_domain: bool,
     /// The priorities of the queued rows (`schedule.rs`).
-    pub(crate) schedule: Schedule,
+    pub(crate) schedule: CallSchedule,
     /// When to make the rows due that wait in their table for the end of an outage (`wait.rs`).
     pub(super) waking: Waking,
     /// When the rows that this relay has released after failures become due.
-    released: History<EventId, Monotonic>,
+    released: FailureHistory<EventId, Monotonic>,
 }
 
 impl Index<DomainId> for HttpPolicy {
@@ -108,9 +108,9 @@ impl HttpPolicy {
             domains: vec![FailureDomain::new(now, None)],
             by_type: BTreeMap::new(),
             uses_shared_domain: false,
-            schedule: Schedule::default(),
+            schedule: CallSchedule::default(),
             waking: Waking::at_start(),
-            released: History::new(RELEASED_MAX, POSTPONEMENT_MAX),
+            released: FailureHistory::new(RELEASED_MAX, POSTPONEMENT_MAX),
         }
     }
 
@@ -202,7 +202,7 @@ impl HttpPolicy {
     }
 
     /// Records the answer to a call. Returns whether rows wait in the table for this recovery.
-    pub(super) fn record_response(&mut self, now: Monotonic, call: Call) -> bool {
+    pub(super) fn record_response(&mut self, now: Monotonic, call: CallRole) -> bool {
         // While an endpoint goes down, one type can seem to fail alone. So the end of an outage also retests the
         // domains that have failed alone.
         let ends_outage = !self[call.domain].new_circuit.is_healthy() && !self[call.domain].is_rate_limited;

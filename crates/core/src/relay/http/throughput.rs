@@ -20,8 +20,8 @@ use crate::relay::failures::recall::{
 use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
-use super::schedule::{Row, count_by_domain, predecessors};
-use super::state::{Call, DomainId};
+use super::schedule::{ReviewedRow, count_by_domain, predecessors};
+use super::state::{CallRole, DomainId};
 
 /// The number of successful calls whose durations are averaged.
 const SAMPLES: usize = 64;
@@ -31,7 +31,7 @@ const OVERDUE_AFTER: Duration = Duration::from_secs(1);
 
 /// How fast a domain takes rows.
 #[derive(Clone, Copy, Debug)]
-struct Pace {
+struct DomainPace {
     /// The time between two calls.
     interval: Duration,
     /// How many rows may be queued, so that each starts well before its lease is too short.
@@ -173,7 +173,7 @@ impl<D: RandomSource> Relay<D> {
         &mut self,
         now: Monotonic,
         name: &DestinationName,
-        rows: &mut Vec<Row>,
+        rows: &mut Vec<ReviewedRow>,
     ) {
         if self.recall == RecallState::Impossible || !self.http(name).has_several_types() {
             return;
@@ -251,7 +251,13 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// Records the duration of a successful call for an event of this `age`.
-    pub(super) fn measure_call(&mut self, now: Monotonic, name: &DestinationName, call: Call, age: Duration) {
+    pub(super) fn measure_call(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        call: CallRole,
+        age: Duration,
+    ) {
         let throughput = &mut self.http(name)[call.domain].throughput;
         throughput.record(now, now.since(call.started), age);
         if throughput.first_answer_deadline.take().is_some() {
@@ -260,12 +266,12 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    fn measured_pace(&self, name: &DestinationName, id: DomainId) -> Option<Pace> {
+    fn measured_pace(&self, name: &DestinationName, id: DomainId) -> Option<DomainPace> {
         self.pace(name, id, self.destinations[name].policy.http()[id].throughput.average()?)
     }
 
     /// Estimates the pace of a type that can start no further call, and whose calls all have no answer yet.
-    fn hanging_pace(&self, now: Monotonic, name: &DestinationName, id: DomainId) -> Option<Pace> {
+    fn hanging_pace(&self, now: Monotonic, name: &DestinationName, id: DomainId) -> Option<DomainPace> {
         let http = self.destinations[name].policy.http();
         let started = http.calls.values().filter(|call| call.domain == id).map(|call| call.started).max()?;
         let is_stuck =
@@ -274,7 +280,7 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// Returns the pace of a domain whose calls take this `duration`, unless a circuit is open.
-    fn pace(&self, name: &DestinationName, id: DomainId, duration: Duration) -> Option<Pace> {
+    fn pace(&self, name: &DestinationName, id: DomainId, duration: Duration) -> Option<DomainPace> {
         let destination = &self.destinations[name];
         let http = destination.policy.http();
         if !destination.circuit.is_healthy() || !http[id].is_healthy() {
@@ -289,7 +295,7 @@ impl<D: RandomSource> Relay<D> {
         // Use three quarters of the time for which a row may wait, in case the receiver slows down.
         let wait = self.settings.lease.saturating_sub(self.lease_needed(http.limits.deadline)) * 3 / 4;
         let capacity = usize::try_from(wait.as_nanos().checked_div(interval.as_nanos())?).ok()?;
-        Some(Pace { interval, capacity: capacity.max(http.limits.window) })
+        Some(DomainPace { interval, capacity: capacity.max(http.limits.window) })
     }
 
     /// Returns how many rows a claim may add, if the destination has only one domain, and that is measured. Its queue is

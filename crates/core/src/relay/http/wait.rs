@@ -17,7 +17,7 @@ use crate::relay::failures::recall::{
 use crate::route::DestinationName;
 use crate::time::{Monotonic, RandomSource};
 
-use super::domain::Group;
+use super::domain::EventGroup;
 use super::state::DomainId;
 
 /// The shortest pause of a circuit after its jitter, and so the least that a released probe has waited.
@@ -27,14 +27,14 @@ const RECALL_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
 /// Until when a row behind an open circuit is not needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Until {
+pub(super) enum WaitUntil {
     NextProbe,
     Recovery,
 }
 
 /// Decides when to wake the waiting rows of one destination. A recovery takes these steps:
 ///
-/// 1. `record_recovery` asks for a recall, and begins a [`Hold`].
+/// 1. `record_recovery` asks for a recall, and begins a [`WakeHold`].
 /// 2. `start_recall` lets the recall run, once the relay has written all of its postponements.
 /// 3. `record_recall` notes that the rows are due.
 /// 4. `record_claim` ends the hold, because the rows are in the queue. Otherwise it ends after [`RETURN_MARGIN`].
@@ -48,7 +48,7 @@ pub(super) struct Waking {
     /// The pause after the next recall, if it finds nothing. The recall at the start has none, because relays that start
     /// together have not postponed any row yet.
     pause_if_empty: Duration,
-    hold: Option<Hold>,
+    hold: Option<WakeHold>,
 }
 
 /// Why a recall is wanted.
@@ -62,7 +62,7 @@ enum Wanted {
 
 /// A pause of all calls while the woken rows are on their way to the queue, so that newer rows do not overtake them.
 #[derive(Debug)]
-struct Hold {
+struct WakeHold {
     until: Monotonic,
     /// When the recall finished.
     woken_at: Option<Monotonic>,
@@ -85,7 +85,7 @@ impl Waking {
     pub(super) fn record_recovery(&mut self, now: Monotonic, settlements: u64) {
         self.wanted = Some(Wanted::Recovery { settlements });
         self.not_before = now;
-        self.hold = Some(Hold { until: now.plus(RETURN_MARGIN), woken_at: None });
+        self.hold = Some(WakeHold { until: now.plus(RETURN_MARGIN), woken_at: None });
     }
 
     /// Records a response outside a recovery, and asks for a recall if rows may still wait. An event whose `age`
@@ -131,7 +131,7 @@ impl Waking {
             .take_if(|hold| hold.woken_at.is_some_and(|at| began >= at) || is_full && has_recall_started);
     }
 
-    /// Returns whether a [`Hold`] is in force, after dropping an expired one.
+    /// Returns whether a [`WakeHold`] is in force, after dropping an expired one.
     pub(super) fn holds_calls(&mut self, now: Monotonic) -> bool {
         self.hold.take_if(|hold| now >= hold.until);
         self.hold.is_some()
@@ -149,9 +149,9 @@ impl<D: RandomSource> Relay<D> {
         &mut self,
         now: Monotonic,
         name: &DestinationName,
-        (id, group): (DomainId, Group),
+        (id, group): (DomainId, EventGroup),
         claim: Claim,
-        until: Until,
+        until: WaitUntil,
     ) -> Duration {
         let circuit = self.destinations[name].deciding_circuit(now, id, group);
         let wait = match circuit.admission(now) {
@@ -159,8 +159,8 @@ impl<D: RandomSource> Relay<D> {
             Admission::Full | Admission::Probe => SHORT_WAIT,
         };
         let probe_at = circuit.probe_at();
-        if until == Until::Recovery
-            && group != Group::Retry
+        if until == WaitUntil::Recovery
+            && group != EventGroup::Retry
             && let Some(delay) = self.paused_surplus_delay(now, name, id, wait)
         {
             self.postpone_surplus(now, name, id, claim, delay);
@@ -181,8 +181,8 @@ impl<D: RandomSource> Relay<D> {
         let outage = domain.outage(now).filter(|_| self.waits == Waits::UntilWoken && !is_paused);
         let delay = match (outage, until) {
             (None, _) => destination.return_delay(now, wait),
-            (Some(_), Until::NextProbe) => probe_at.map_or(wait, |at| at.since(now).max(wait)),
-            (Some(length), Until::Recovery) => postponement(length, &mut self.draw),
+            (Some(_), WaitUntil::NextProbe) => probe_at.map_or(wait, |at| at.since(now).max(wait)),
+            (Some(length), WaitUntil::Recovery) => postponement(length, &mut self.draw),
         };
 
         if outage.is_some() {

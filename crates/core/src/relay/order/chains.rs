@@ -36,12 +36,12 @@ pub const BEHIND: &str = "an earlier event of its aggregate is not SENT yet";
 const BEHIND_DEAD: &str = "an earlier event of its aggregate is DEAD";
 
 /// The aggregate's type and id.
-type AggregateKey = (Option<String>, String);
+type ChainKey = (Option<String>, String);
 
 /// The first claim of a chain.
 #[derive(Debug)]
 struct Head {
-    aggregate: AggregateKey,
+    aggregate: ChainKey,
     /// Whether the row comes straight from a source table, so that its failure stalls the aggregate.
     is_in_sequence: bool,
 }
@@ -50,12 +50,12 @@ struct Head {
 pub(crate) struct Chains {
     order: Order,
     /// The claims that wait behind each aggregate's head, in order. Every aggregate with a head has an entry.
-    followers: HashMap<AggregateKey, VecDeque<Claim>>,
+    followers: HashMap<ChainKey, VecDeque<Claim>>,
     /// The event of each aggregate that is being published or settled, by id and lease token. A relay may hold an id
     /// twice, even in two aggregates if the application has rewritten the row.
     heads: HashMap<(EventId, u128), Head>,
     /// The aggregates whose rows of a source table are returned.
-    stalled: HashSet<AggregateKey>,
+    stalled: HashSet<ChainKey>,
     /// The number of all followers.
     rows: usize,
     /// The size of all followers in bytes.
@@ -119,7 +119,7 @@ impl Chains {
         Some(claim)
     }
 
-    fn make_head(&mut self, claim: &Claim, aggregate: AggregateKey) {
+    fn make_head(&mut self, claim: &Claim, aggregate: ChainKey) {
         let head = Head { aggregate, is_in_sequence: claim.lease.is_in_sequence };
         self.heads.insert((claim.event.id.clone(), claim.lease.token.bits()), head);
     }

@@ -16,7 +16,7 @@ use crate::relay::destination::DestinationState;
 use crate::relay::failures::circuit::Admission;
 use crate::relay::failures::recall::RecallState;
 use crate::relay::settings::{DeadHead, Order, RelaySettings};
-use crate::relay::{Command, Phase, Relay, Report};
+use crate::relay::{Command, Relay, RelayPhase, Report};
 use crate::route::DestinationName;
 use crate::safeguard::Safeguard;
 use crate::settle::{Settlement, Transition};
@@ -36,7 +36,7 @@ impl<D: RandomSource> Relay<D> {
         let RelaySettings { batch_bytes, held_bytes: held_bytes_max, .. } = self.settings;
         // A suspected poison message is published while the relay holds no other row.
         let has_suspect = self.alone.is_some() || self.alone_publish.is_some();
-        let draining = self.phase != Phase::Running && !Safeguard::NoClaimInDrain.is_disabled_by_test();
+        let draining = self.phase != RelayPhase::Running && !Safeguard::NoClaimInDrain.is_disabled_by_test();
         let claiming = self.claiming && !Safeguard::OneClaim.is_disabled_by_test();
         // Do not claim more rows while results cannot be recorded.
         let unsettled =
@@ -177,7 +177,7 @@ impl<D: RandomSource> Relay<D> {
     /// Queues a claimed row for its destination. Releases it instead during shutdown, or if it has no route. A
     /// *suspect*, a row whose lease has expired twice, may crash relays, so it is set aside to be published alone.
     pub(crate) fn route_claim(&mut self, now: Monotonic, claim: Claim) {
-        if self.phase != Phase::Running {
+        if self.phase != RelayPhase::Running {
             return self.push_settlement(now, claim.release(Duration::ZERO, ""));
         }
         match self.routes.resolve(claim.event()) {

@@ -8,11 +8,11 @@
 use std::time::Duration;
 
 use crate::event::Event;
-use crate::failure::Verdict;
+use crate::failure::FailureVerdict;
 use crate::lease::{Pending, PublishId};
 use crate::outcome::{Outcome, Proof};
 use crate::relay::destination::InFlight;
-use crate::relay::failures::route_circuit::Recovery;
+use crate::relay::failures::route_circuit::RouteRecovery;
 use crate::relay::{Relay, Report};
 use crate::retry::{RetryPolicy, exhausted_reason};
 use crate::route::DestinationName;
@@ -44,7 +44,7 @@ impl<D: RandomSource> Relay<D> {
 
     /// Marks the row SENT, and closes the circuit of its route.
     pub(crate) fn settle_confirmed(&mut self, now: Monotonic, publish: InFlight, proof: Proof) {
-        let Recovery { circuit, key } = self.route_circuits.record_success(now, &self.routes, &publish);
+        let RouteRecovery { circuit, key } = self.route_circuits.record_success(now, &self.routes, &publish);
         if let Some(scope) = circuit {
             self.resume_route(scope);
         }
@@ -84,19 +84,19 @@ impl<D: RandomSource> Relay<D> {
         }
 
         match cause {
-            Verdict::Poison if at_once => Transition::Dead { reason: why },
-            Verdict::Poison if is_last_attempt => {
+            FailureVerdict::Poison if at_once => Transition::Dead { reason: why },
+            FailureVerdict::Poison if is_last_attempt => {
                 Transition::Dead { reason: exhausted_reason(pending.attempt, &why) }
             }
             // Retry a first rejection quickly, to find its cause.
-            Verdict::Undecided if at_once && pending.attempt <= 1 => {
+            FailureVerdict::Undecided if at_once && pending.attempt <= 1 => {
                 if self.log_limiter.should_log(now, Some(name), &pending.event.event_type) {
                     self.report(Report::Accused(pending.event.id.clone(), name.clone(), why.clone()));
                 }
                 Transition::Retry { delay: FIRST_RETRY, why }
             }
-            Verdict::Poison | Verdict::Undecided => Transition::Retry { delay, why },
-            Verdict::Systemic => Transition::Retry { delay: self.open_route_delay(now, name), why },
+            FailureVerdict::Poison | FailureVerdict::Undecided => Transition::Retry { delay, why },
+            FailureVerdict::Systemic => Transition::Retry { delay: self.open_route_delay(now, name), why },
         }
     }
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 use crate::event::EventId;
 use crate::ports::StoreError;
 use crate::relay::order::rewind::precedes_rewind;
-use crate::relay::{Command, Order, Phase, Relay, Report};
+use crate::relay::{Command, Order, Relay, RelayPhase, Report};
 use crate::retry::exhausted_reason;
 use crate::safeguard::Safeguard;
 use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
@@ -76,7 +76,7 @@ impl<D: RandomSource> Relay<D> {
         let would_delay_work = would_delay_rows && !self.has_queued_calls()
             || self.alone.is_some()
             || self.settle_backoff.is_failing();
-        let is_leaving = self.phase != Phase::Running || self.handover.standby().is_some();
+        let is_leaving = self.phase != RelayPhase::Running || self.handover.standby().is_some();
         if would_delay_work || is_leaving || !self.unsettled.is_empty() {
             Monotonic::default()
         } else {
@@ -191,7 +191,7 @@ impl<D: RandomSource> Relay<D> {
             matches!(error, StoreError::CommitUnknown(_)) && !Safeguard::RepeatIsKnown.is_disabled_by_test();
         let next_try = now.plus(self.settle_backoff.record_failure(&error, &mut self.draw));
 
-        if self.phase == Phase::Abandoning {
+        if self.phase == RelayPhase::Abandoning {
             // Leave these rows to the sweep. Results that were not written yet still get one attempt.
             self.unsettled.clear();
             self.chains.clear();

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use crate::ports::StoreError;
-use crate::relay::{Command, Phase, Relay, Report};
+use crate::relay::{Command, Relay, RelayPhase, Report};
 use crate::safeguard::Safeguard;
 use crate::settle::{SweepRequest, Swept};
 use crate::time::{Monotonic, RandomSource};
 
 impl<D: RandomSource> Relay<D> {
     pub(crate) fn sweep(&mut self, now: Monotonic) {
-        if self.phase != Phase::Running || self.sweeping || now < self.sweep_due {
+        if self.phase != RelayPhase::Running || self.sweeping || now < self.sweep_due {
             return;
         }
         self.sweeping = true;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::lease::PublishId;
 use crate::outcome::{Outcome, UnknownReason};
 use crate::relay::destination::InFlight;
-use crate::relay::{Phase, Relay};
+use crate::relay::{Relay, RelayPhase};
 use crate::safeguard::Safeguard;
 use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
@@ -13,10 +13,10 @@ use crate::time::{Monotonic, RandomSource};
 impl<D: RandomSource> Relay<D> {
     /// Begins the shutdown, and releases every row that is not in flight.
     pub(crate) fn drain(&mut self, now: Monotonic) {
-        if self.phase != Phase::Running {
+        if self.phase != RelayPhase::Running {
             return;
         }
-        self.phase = Phase::Draining { until: now.plus(self.settings.drain) };
+        self.phase = RelayPhase::Draining { until: now.plus(self.settings.drain) };
         if Safeguard::DrainReleases.is_disabled_by_test() {
             return;
         }
@@ -45,10 +45,10 @@ impl<D: RandomSource> Relay<D> {
 
     /// After the drain's deadline, treats every in-flight publish as unknown and releases its row.
     pub(crate) fn abandon_drain(&mut self, now: Monotonic) {
-        if !matches!(self.phase, Phase::Draining { until } if now >= until) {
+        if !matches!(self.phase, RelayPhase::Draining { until } if now >= until) {
             return;
         }
-        self.phase = Phase::Abandoning;
+        self.phase = RelayPhase::Abandoning;
         // Retry failed settles once more, without waiting for their backoff.
         self.settle_due = self.settle_due.map(|_| now);
         let ids: Vec<PublishId> = self

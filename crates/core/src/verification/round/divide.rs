@@ -9,13 +9,13 @@
 //! consumer records, and its `judge` turns the other absent events into unmatched ones.
 
 use super::{Round, keep_newer};
-use crate::verification::ledger::{Span, State};
+use crate::verification::ledger::{EventSpan, SpanState};
 use crate::verification::{Observation, Page, Position, Range, Record, Sentinel};
 
 /// The spans into which the events of a range were divided.
 #[derive(Default)]
 pub(super) struct Pieces {
-    pub(super) spans: Vec<Span>,
+    pub(super) spans: Vec<EventSpan>,
     /// The most recently created event that was applied. It shows the consumer's progress.
     pub(super) newest_applied: Option<Sentinel>,
 }
@@ -28,7 +28,7 @@ impl Round {
         outbox: &str,
         range: &Range,
         page: &Page<Observation>,
-        whole: &Span,
+        whole: &EventSpan,
         pieces: &mut Pieces,
     ) {
         self.learn_from(page, whole);
@@ -51,7 +51,7 @@ impl Round {
     }
 
     /// Records what the page shows about the consumer. This comes first, because it affects how the page is judged.
-    fn learn_from(&mut self, page: &Page<Observation>, whole: &Span) {
+    fn learn_from(&mut self, page: &Page<Observation>, whole: &EventSpan) {
         for (_, event) in &page.events {
             // With priorities, an event that later ones have overtaken may still be in the queue.
             if event.has_priority {
@@ -70,8 +70,8 @@ impl Round {
 
     /// Returns a piece with these records. It keeps the state of `whole` if an event is absent, or if an event is
     /// unmatched and `whole` is still waiting. Otherwise it is complete.
-    fn piece_of(&self, whole: &Span, end: &Position, records: &[(&Position, Record)]) -> Span {
-        let mut span = Span::empty(end.clone(), State::COMPLETE, whole.sent_after, self.now);
+    fn piece_of(&self, whole: &EventSpan, end: &Position, records: &[(&Position, Record)]) -> EventSpan {
+        let mut span = EventSpan::empty(end.clone(), SpanState::COMPLETE, whole.sent_after, self.now);
         span.sent_before = whole.sent_before;
         for (position, record) in records {
             span.add_event(position, *record);
@@ -86,7 +86,12 @@ impl Round {
 }
 
 /// Returns the page's most recently created event that was applied, with a range by which to read it again.
-fn newest_applied(outbox: &str, range: &Range, page: &Page<Observation>, whole: &Span) -> Option<Sentinel> {
+fn newest_applied(
+    outbox: &str,
+    range: &Range,
+    page: &Page<Observation>,
+    whole: &EventSpan,
+) -> Option<Sentinel> {
     let events = page.events.iter().map(|(_, event)| event).enumerate();
     let applied =
         events.filter(|(_, event)| matches!(event.record, Record::Applied | Record::AppliedUnderOtherKey));

@@ -1,7 +1,7 @@
 //! Reads a *span*, a range of sent events (see `ledger`), again during a verification round: looks up the consumer's
 //! *record* of each event, usually its marker, and replaces the span with the result.
 //!
-//! A span stores no event ids, so [`Change`] infers from the counts of the two reads what has happened. Usually the
+//! A span stores no event ids, so [`SpanChange`] infers from the counts of the two reads what has happened. Usually the
 //! consumer has applied more events. But events can also be sent late, deleted, replayed or rerouted, and records
 //! can disappear.
 //!
@@ -10,12 +10,12 @@
 
 use std::time::Duration;
 
-use super::{Outbox, Pieces, Round, SentBetween, keep_newer};
-use crate::verification::ledger::{Span, State};
+use super::{Pieces, Round, RoundOutbox, SentBetween, keep_newer};
+use crate::verification::ledger::{EventSpan, SpanState};
 use crate::verification::{SentEvents, Sentinel, compaction};
 
 /// The difference between two reads of a span.
-struct Change {
+struct SpanChange {
     /// The number of sent events now.
     sent: u64,
     /// Events that were committed or sent after the earlier read.
@@ -32,13 +32,13 @@ struct Change {
     has_requeued: bool,
 }
 
-impl Change {
-    fn between(before: &Span, after: &[Span]) -> Self {
-        let sum = |of: fn(&Span) -> u64| after.iter().map(of).sum::<u64>();
+impl SpanChange {
+    fn between(before: &EventSpan, after: &[EventSpan]) -> Self {
+        let sum = |of: fn(&EventSpan) -> u64| after.iter().map(of).sum::<u64>();
         let sent = sum(|span| span.sent);
         let late = sent.saturating_sub(before.sent);
         let expected_without_record = before.without_record() + late;
-        let without_record = sum(Span::without_record);
+        let without_record = sum(EventSpan::without_record);
         let no_longer_failed = before.found.failed.saturating_sub(sum(|span| span.found.failed));
         let rerouted = sum(|span| span.found.not_needed).saturating_sub(before.found.not_needed + late);
         Self {
@@ -54,7 +54,7 @@ impl Change {
 
     /// Returns how many of the resolved events may have been deleted or rerouted instead of applied. A replayed
     /// event is not among them, because it is checked when it is sent again.
-    async fn count_dropped<S: SentEvents>(&self, before: &Span, events: &S) -> Result<u64, S::Error> {
+    async fn count_dropped<S: SentEvents>(&self, before: &EventSpan, events: &S) -> Result<u64, S::Error> {
         let last = &before.end.event_id;
         let first = before.first_open.as_ref().unwrap_or(last);
         // A replayed row is still in the outbox. Only these two ids are known, so they stand for the whole span.
@@ -68,12 +68,12 @@ impl Round {
     /// Reads a whole span, and replaces it with what it contains now. Returns whether fewer events lack a record.
     pub(super) async fn read_again<S: SentEvents>(
         &mut self,
-        outbox: &mut Outbox<'_, S>,
+        outbox: &mut RoundOutbox<'_, S>,
         index: usize,
     ) -> Result<bool, S::Error> {
         let before = outbox.ledger.spans[index].clone();
         let Pieces { mut spans, newest_applied } = self.read_pieces(outbox, index).await?;
-        let change = Change::between(&before, &spans);
+        let change = SpanChange::between(&before, &spans);
 
         if change.has_lost_records {
             // Lost records mean that the consumer's database was restored, with two exceptions. A span from before
@@ -83,7 +83,7 @@ impl Round {
             self.findings.was_restored |= has_same_key && !self.settings.is_foreign;
             if before.is_lost() || !before.is_open() && self.settings.is_foreign {
                 // A clean-up job or a new key hides which events were applied, so keep the earlier result.
-                outbox.ledger.spans[index] = Span { sent: change.sent, checked_at: self.now, ..before };
+                outbox.ledger.spans[index] = EventSpan { sent: change.sent, checked_at: self.now, ..before };
                 return Ok(false);
             }
         }
@@ -105,7 +105,7 @@ impl Round {
     /// Reads all pages of a span, and returns the spans that would replace it.
     async fn read_pieces<S: SentEvents>(
         &mut self,
-        outbox: &mut Outbox<'_, S>,
+        outbox: &mut RoundOutbox<'_, S>,
         index: usize,
     ) -> Result<Pieces, S::Error> {
         let span = &outbox.ledger.spans[index];
@@ -132,14 +132,14 @@ impl Round {
     }
 
     /// Restarts the wait of a span with newly sent events, to which the earlier evidence of a loss does not apply.
-    const fn wait_anew(&self, span: &mut Span, before: &Span) {
-        span.state = State::WAITING;
+    const fn wait_anew(&self, span: &mut EventSpan, before: &EventSpan) {
+        span.state = SpanState::WAITING;
         span.sent_after = if before.is_open() { before.sent_after } else { before.checked_at };
         span.sent_before = self.now;
     }
 
     /// Records what the change shows about the consumer's progress.
-    fn record_work(&mut self, before: &Span, change: &Change, newest_applied: Option<Sentinel>) {
+    fn record_work(&mut self, before: &EventSpan, change: &SpanChange, newest_applied: Option<Sentinel>) {
         let findings = &mut self.findings;
         // No event had a record at the earlier read, so any record is new. A restore would remove it first.
         if before.without_record() == before.sent && !self.settings.is_foreign {

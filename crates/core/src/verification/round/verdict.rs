@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use super::Round;
 use crate::verification::Verification;
-use crate::verification::ledger::{Span, State};
-use crate::verification::progress::{Evidence, ProgressHistory, Reading};
+use crate::verification::ledger::{EventSpan, SpanState};
+use crate::verification::progress::{LossEvidence, ProgressHistory, RoundFacts};
 
 const SENTINELS_MAX: usize = 6;
 
@@ -50,7 +50,7 @@ impl Round {
             findings.is_partial || findings.newly_applied.is_some() || findings.working_on.is_some();
         // `absent` counts the events that should have a record and have none.
         let is_newly_absent =
-            |span: &Span| span.is_waiting() && span.absent > 0 && span.sent_before == self.now;
+            |span: &EventSpan| span.is_waiting() && span.absent > 0 && span.sent_before == self.now;
         // No round sees the consumer's work on a backlog that a restart has dropped.
         let may_work_unseen =
             self.state.closed.has_dropped_since(self.now.saturating_sub(self.settings.grace));
@@ -66,7 +66,10 @@ impl Round {
     }
 
     fn reset_after_restore(&mut self) {
-        self.state.spans_mut().filter(|span| span.state != State::Skipped).for_each(Span::mark_unread);
+        self.state
+            .spans_mut()
+            .filter(|span| span.state != SpanState::Skipped)
+            .for_each(EventSpan::mark_unread);
         self.state.matched.forget_old_matches(self.now);
         self.state.sentinels.clear();
     }
@@ -95,13 +98,16 @@ impl Round {
         // A merged span has the `sent_before` of its newest part. Its oldest part was found about one interval
         // after `sent_after`, and three quarters of that allow for a round that started early.
         let found_at = sent.before.min(sent.after + self.settings.interval * 3 / 4);
-        self.state.spans_mut().filter(|span| found_at <= span.sent_before).for_each(Span::clear_evidence);
+        self.state
+            .spans_mut()
+            .filter(|span| found_at <= span.sent_before)
+            .for_each(EventSpan::clear_evidence);
     }
 
     fn give_verdicts(&mut self, is_falling_behind: bool) {
         let Verification { ledgers, progress: history, .. } = &mut self.state;
         let newest = self.findings.newly_applied.as_ref();
-        let reading = Reading {
+        let reading = RoundFacts {
             progress: &self.progress,
             now: self.now,
             settings: &self.settings,
@@ -127,19 +133,22 @@ impl Round {
 }
 
 /// Adds this round's evidence to a waiting span, and gives the verdict if it is due.
-fn next_state(span: &Span, history: &ProgressHistory, reading: &Reading<'_>) -> State {
-    let State::Waiting { evidence: earlier, since } = span.state else { return span.state };
+fn next_state(span: &EventSpan, history: &ProgressHistory, reading: &RoundFacts<'_>) -> SpanState {
+    let SpanState::Waiting { evidence: earlier, since } = span.state else { return span.state };
     let evidence = history.evidence(reading, span.sent_before, earlier);
     // The evidence must be a round older than the lookup, which allows for a replica's lag, and for a consumer that
     // acknowledges before it commits.
     let is_due =
         span.awaits_verdict(reading.now, reading.settings.processing_time) && span.checked_at == reading.now;
-    if !is_due || evidence < Evidence::Probable {
-        State::Waiting { evidence, since: if earlier == Evidence::None { reading.now } else { since } }
+    if !is_due || evidence < LossEvidence::Probable {
+        SpanState::Waiting {
+            evidence,
+            since: if earlier == LossEvidence::None { reading.now } else { since },
+        }
     } else if span.absent == 0 {
         // The only events without a record are those that may not need one.
-        State::COMPLETE
+        SpanState::COMPLETE
     } else {
-        State::Lost { is_certain: evidence == Evidence::Certain }
+        SpanState::Lost { is_certain: evidence == LossEvidence::Certain }
     }
 }

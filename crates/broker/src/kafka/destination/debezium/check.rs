@@ -21,7 +21,7 @@ pub enum Part<'a> {
 }
 
 /// What the bytes of a key or value show about their converter.
-enum Shape<'a> {
+enum ConverterShape<'a> {
     /// `{"schema": …, "payload": …}`, with the text of the schema.
     WithSchema(&'a str),
     /// A JSON string.
@@ -29,7 +29,7 @@ enum Shape<'a> {
     Other,
 }
 
-impl<'a> Shape<'a> {
+impl<'a> ConverterShape<'a> {
     fn of(bytes: &'a [u8]) -> Self {
         let fields: BTreeMap<String, &RawValue> = serde_json::from_slice(bytes).unwrap_or_default();
         match fields.get("schema") {
@@ -115,8 +115,8 @@ fn compare(
     unquoted: bool,
     column: Option<ColumnType>,
 ) -> Option<(String, String)> {
-    let (found, wanted) = match (Shape::of(bytes), converter) {
-        (Shape::WithSchema(schema), Converter::JsonWithSchema) => {
+    let (found, wanted) = match (ConverterShape::of(bytes), converter) {
+        (ConverterShape::WithSchema(schema), Converter::JsonWithSchema) => {
             let own = format!("{{{}}}", column?.schema());
             let setting = if part == "key" { "key_type" } else { "payload_type or expand_json_payload" };
             return (own != schema).then(|| {
@@ -126,12 +126,14 @@ fn compare(
                 )
             });
         }
-        (Shape::Quoted, Converter::Json) | (Shape::Other, Converter::String) => return None,
-        (Shape::Other, Converter::Json) if unquoted => return None,
-        (Shape::WithSchema(_), _) => ("is JSON with a schema", "\"json-with-schema\""),
-        (Shape::Quoted, _) => ("is a JSON string", "\"json\""),
-        (Shape::Other, _) if part == "key" => ("has no quotes or schema", "\"string\""),
-        (Shape::Other, _) => {
+        (ConverterShape::Quoted, Converter::Json) | (ConverterShape::Other, Converter::String) => {
+            return None;
+        }
+        (ConverterShape::Other, Converter::Json) if unquoted => return None,
+        (ConverterShape::WithSchema(_), _) => ("is JSON with a schema", "\"json-with-schema\""),
+        (ConverterShape::Quoted, _) => ("is a JSON string", "\"json\""),
+        (ConverterShape::Other, _) if part == "key" => ("has no quotes or schema", "\"string\""),
+        (ConverterShape::Other, _) => {
             ("has no quotes or schema", "\"string\", or \"json\" with expand_json_payload = true")
         }
     };

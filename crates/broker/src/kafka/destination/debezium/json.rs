@@ -182,7 +182,7 @@ impl Expansion {
     /// Writes a group of values, each given as JSON text. `path`, such as `payload.a`, names the schema of
     /// objects.
     fn write_group(self, values: &[&str], path: &str, depth: usize) -> Option<WrittenGroup> {
-        let mut kinds = values.iter().filter(|value| **value != "null").map(|value| Kind::of(value));
+        let mut kinds = values.iter().filter(|value| **value != "null").map(|value| InferredType::of(value));
         let kind = kinds.next();
         if depth > DEPTH_MAX || kinds.any(|other| Some(other) != kind) {
             return None;
@@ -198,17 +198,17 @@ impl Expansion {
             // All values are null, so the closure is never called.
             None if self.keeps_nulls => scalars("bytes", &|_| None),
             None => Some(WrittenGroup::default()),
-            Some(Kind::Boolean) => scalars("boolean", &|value| Some(value.to_owned())),
-            Some(Kind::Int) => scalars("int32", &integer),
-            Some(Kind::Long) => scalars("int64", &integer),
-            Some(Kind::Double) => scalars("double", &|value| {
+            Some(InferredType::Boolean) => scalars("boolean", &|value| Some(value.to_owned())),
+            Some(InferredType::Int) => scalars("int32", &integer),
+            Some(InferredType::Long) => scalars("int64", &integer),
+            Some(InferredType::Double) => scalars("double", &|value| {
                 value.parse().ok().filter(|it: &f64| it.is_finite()).map(format_double)
             }),
-            Some(Kind::Text) => {
+            Some(InferredType::Text) => {
                 scalars("string", &|value| Some(quote(&serde_json::from_str::<String>(value).ok()?)))
             }
-            Some(Kind::Array) => self.write_arrays(values, path, depth),
-            Some(Kind::Object) => self.write_objects(values, path, depth),
+            Some(InferredType::Array) => self.write_arrays(values, path, depth),
+            Some(InferredType::Object) => self.write_objects(values, path, depth),
         }
     }
 
@@ -235,7 +235,7 @@ impl Expansion {
     /// Arranges the objects as a table with one row per object and one column per field, writes each column
     /// as a group, and then joins each row into an object again.
     fn write_objects(self, values: &[&str], path: &str, depth: usize) -> Option<WrittenGroup> {
-        let mut fields = Fields { rows: values.len(), ..Fields::default() };
+        let mut fields = FieldColumns { rows: values.len(), ..FieldColumns::default() };
         for (row, value) in values.iter().enumerate().filter(|(_, value)| **value != "null") {
             fields.row = row;
             serde_json::Deserializer::from_str(value).deserialize_map(&mut fields).ok()?;
@@ -285,7 +285,7 @@ fn format_double(number: f64) -> String {
 
 /// The type that Debezium infers for a JSON value other than null. `Int` has 32 bits, and `Long` has 64.
 #[derive(Clone, Copy, PartialEq)]
-enum Kind {
+enum InferredType {
     Boolean,
     Int,
     Long,
@@ -295,7 +295,7 @@ enum Kind {
     Object,
 }
 
-impl Kind {
+impl InferredType {
     fn of(value: &str) -> Self {
         match value.as_bytes().first() {
             Some(b'{') => Self::Object,
@@ -311,7 +311,7 @@ impl Kind {
 
 /// The fields of a group of objects, as a table. Visiting an object fills one row.
 #[derive(Default)]
-struct Fields<'a> {
+struct FieldColumns<'a> {
     /// Each field's name and its JSON text in each object, in order of first appearance.
     columns: Vec<(String, Vec<&'a str>)>,
     /// The index in `columns` of each name.
@@ -322,7 +322,7 @@ struct Fields<'a> {
     row: usize,
 }
 
-impl<'a> Visitor<'a> for &mut Fields<'a> {
+impl<'a> Visitor<'a> for &mut FieldColumns<'a> {
     type Value = ();
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

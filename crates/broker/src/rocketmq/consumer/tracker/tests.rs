@@ -12,13 +12,13 @@ fn after(milliseconds: u64) -> Monotonic {
     Monotonic::new(Duration::from_millis(milliseconds))
 }
 
-fn arrival(id: &'static str, group: &str) -> Arrival<&'static str> {
+fn arrival(id: &'static str, group: &str) -> ArrivedMessage<&'static str> {
     let message = Message { id: Some(id.to_owned()), delivery_count: 1, ..Message::default() };
-    Arrival { message, group: group.to_owned(), handle: id }
+    ArrivedMessage { message, group: group.to_owned(), handle: id }
 }
 
 fn tracker(ordered: bool) -> Tracker<&'static str> {
-    Tracker::new(Limits { prefetch: 4, invisible: INVISIBLE, ordered })
+    Tracker::new(TrackerLimits { prefetch: 4, invisible: INVISIBLE, ordered })
 }
 
 fn receive(tracker: &mut Tracker<&'static str>, ids: &[&'static str], group: &str, second: u64) {
@@ -27,31 +27,35 @@ fn receive(tracker: &mut Tracker<&'static str>, ids: &[&'static str], group: &st
     tracker.received(ids.len(), arrivals, at(second), at(second));
 }
 
-fn next(tracker: &mut Tracker<&'static str>, now: Monotonic) -> Option<(Ticket, String)> {
+fn next(tracker: &mut Tracker<&'static str>, now: Monotonic) -> Option<(MessageTicket, String)> {
     let (ticket, message) = tracker.next(now)?;
     Some((ticket, message.id.expect("every arrival has an id")))
 }
 
-fn take(tracker: &mut Tracker<&'static str>, id: &str, now: Monotonic) -> Ticket {
+fn take(tracker: &mut Tracker<&'static str>, id: &str, now: Monotonic) -> MessageTicket {
     let (ticket, taken) = next(tracker, now).unwrap_or_else(|| panic!("{id} was not delivered"));
     assert_eq!(taken, id);
     ticket
 }
 
 /// Returns a tracker that received `ids` at second 0, and the ticket of the first message, which it has delivered.
-fn processing_first(ordered: bool, ids: &[&'static str], group: &str) -> (Tracker<&'static str>, Ticket) {
+fn processing_first(
+    ordered: bool,
+    ids: &[&'static str],
+    group: &str,
+) -> (Tracker<&'static str>, MessageTicket) {
     let mut tracker = tracker(ordered);
     receive(&mut tracker, ids, group, 0);
     let first = take(&mut tracker, ids[0], at(0));
     (tracker, first)
 }
 
-fn requests(calls: &[Call<&'static str>]) -> Vec<(&'static str, Request)> {
+fn requests(calls: &[HandleCall<&'static str>]) -> Vec<(&'static str, HandleRequest)> {
     calls.iter().map(|call| (call.handle, call.request)).collect()
 }
 
-const RELEASE: Request = Request::Settle(Settlement::Release);
-const ACK: Request = Request::Settle(Settlement::Ack);
+const RELEASE: HandleRequest = HandleRequest::Settle(Disposition::Release);
+const ACK: HandleRequest = HandleRequest::Settle(Disposition::Ack);
 
 #[test]
 fn unsettled_messages_and_pending_receives_share_the_prefetch_slots() {
@@ -65,11 +69,11 @@ fn unsettled_messages_and_pending_receives_share_the_prefetch_slots() {
     assert_eq!(tracker.free_slots(), 3);
 
     let a = take(&mut tracker, "a", at(1));
-    tracker.settle(a, Settlement::Ack, at(1)).unwrap();
+    tracker.settle(a, Disposition::Ack, at(1)).unwrap();
     let calls = tracker.calls(9, at(1));
     assert_eq!(requests(&calls), [("a", ACK)]);
     assert_eq!(tracker.free_slots(), 3, "the broker has not answered");
-    tracker.answered(a, ACK, Answer::Done, at(1), at(1));
+    tracker.answered(a, ACK, HandleAnswer::Done, at(1), at(1));
 
     assert_eq!(tracker.free_slots(), 4);
     assert!(tracker.idle());
@@ -80,8 +84,8 @@ fn a_message_is_handed_out_once_and_settled_once() {
     let (mut tracker, a) = processing_first(false, &["a"], "");
 
     assert_eq!(next(&mut tracker, at(0)), None);
-    tracker.settle(a, Settlement::Ack, at(0)).unwrap();
-    assert_eq!(tracker.settle(a, Settlement::Return(Duration::ZERO), at(0)), Err(Expired));
+    tracker.settle(a, Disposition::Ack, at(0)).unwrap();
+    assert_eq!(tracker.settle(a, Disposition::Return(Duration::ZERO), at(0)), Err(HandleExpired));
     assert_eq!(requests(&tracker.calls(9, at(0))), [("a", ACK)]);
     assert!(tracker.calls(9, at(1)).is_empty());
 }
@@ -93,7 +97,7 @@ fn a_call_that_has_to_wait_leaves_no_overdue_timer() {
     tracker.run_timers(at(45));
 
     assert!(tracker.next_deadline().is_none_or(|deadline| deadline > at(45)));
-    assert_eq!(requests(&tracker.calls(9, at(46))), [("a", Request::Extend(INVISIBLE * 2))]);
+    assert_eq!(requests(&tracker.calls(9, at(46))), [("a", HandleRequest::Extend(INVISIBLE * 2))]);
 }
 
 #[test]
@@ -101,7 +105,7 @@ fn an_expired_message_is_not_delivered() {
     let mut tracker = tracker(false);
     receive(&mut tracker, &["a"], "", 0);
     // The extension is requested and never answered.
-    assert_eq!(requests(&tracker.calls(9, at(45))), [("a", Request::Extend(INVISIBLE * 2))]);
+    assert_eq!(requests(&tracker.calls(9, at(45))), [("a", HandleRequest::Extend(INVISIBLE * 2))]);
 
     assert_eq!(next(&mut tracker, at(60)), None);
     assert!(tracker.idle());
@@ -132,13 +136,15 @@ fn a_slow_handlers_message_is_extended_late_for_twice_the_time_and_a_few_times_a
     while let Some(moment) = tracker.next_deadline() {
         for call in tracker.calls(9, moment) {
             extensions.push((moment.since_origin().as_secs(), call.request));
-            tracker.answered(a, call.request, Answer::Extended("newer"), moment, moment);
+            tracker.answered(a, call.request, HandleAnswer::Extended("newer"), moment, moment);
         }
     }
 
     let spans = [45, 45 + 90, 45 + 90 + 180, 45 + 90 + 180 + 360];
-    let expected =
-        spans.iter().zip([2, 4, 8, 16]).map(|(moment, times)| (*moment, Request::Extend(INVISIBLE * times)));
+    let expected = spans
+        .iter()
+        .zip([2, 4, 8, 16])
+        .map(|(moment, times)| (*moment, HandleRequest::Extend(INVISIBLE * times)));
     assert_eq!(extensions, expected.collect::<Vec<_>>());
     assert!(!tracker.idle(), "the message is still being processed");
 }
@@ -147,26 +153,26 @@ fn a_slow_handlers_message_is_extended_late_for_twice_the_time_and_a_few_times_a
 fn after_an_extension_only_the_new_handle_is_used() {
     let (mut tracker, ticket) = processing_first(false, &["old"], "");
     let extend = tracker.calls(9, at(45)).remove(0);
-    tracker.answered(ticket, extend.request, Answer::Extended("new"), at(45), at(46));
+    tracker.answered(ticket, extend.request, HandleAnswer::Extended("new"), at(45), at(46));
 
-    tracker.settle(ticket, Settlement::Ack, at(100)).unwrap();
+    tracker.settle(ticket, Disposition::Ack, at(100)).unwrap();
     assert_eq!(requests(&tracker.calls(9, at(100))), [("new", ACK)]);
 }
 
 /// A broker under load may reject an extension while the old handle stays valid (apache/rocketmq#9515).
 #[test]
 fn the_old_handle_is_kept_when_an_extension_fails_and_one_more_try_follows() {
-    for failed in [Answer::Retry("old"), Answer::Refused("old")] {
+    for failed in [HandleAnswer::Retry("old"), HandleAnswer::Refused("old")] {
         let (mut tracker, ticket) = processing_first(false, &["old"], "");
         let extend = tracker.calls(9, at(45)).remove(0);
         tracker.answered(ticket, extend.request, failed, at(45), at(50));
 
         assert!(tracker.calls(9, at(54)).is_empty());
         let second = tracker.calls(9, at(55)).remove(0);
-        assert_eq!((second.handle, second.request), ("old", Request::Extend(INVISIBLE * 2)));
-        tracker.answered(ticket, second.request, Answer::Retry("old"), at(55), at(55));
+        assert_eq!((second.handle, second.request), ("old", HandleRequest::Extend(INVISIBLE * 2)));
+        tracker.answered(ticket, second.request, HandleAnswer::Retry("old"), at(55), at(55));
         assert!(tracker.calls(9, at(59)).is_empty(), "no third try");
-        tracker.settle(ticket, Settlement::Ack, at(59)).unwrap();
+        tracker.settle(ticket, Disposition::Ack, at(59)).unwrap();
         assert_eq!(requests(&tracker.calls(9, at(59))), [("old", ACK)]);
     }
 }
@@ -176,9 +182,9 @@ fn a_settlement_waits_for_a_pending_extension_and_uses_its_handle() {
     let (mut tracker, ticket) = processing_first(false, &["old"], "");
     let extend = tracker.calls(9, at(45)).remove(0);
 
-    tracker.settle(ticket, Settlement::Ack, at(46)).unwrap();
+    tracker.settle(ticket, Disposition::Ack, at(46)).unwrap();
     assert!(tracker.calls(9, at(46)).is_empty());
-    tracker.answered(ticket, extend.request, Answer::Extended("new"), at(45), at(47));
+    tracker.answered(ticket, extend.request, HandleAnswer::Extended("new"), at(45), at(47));
 
     assert_eq!(requests(&tracker.calls(9, at(47))), [("new", ACK)]);
 }
@@ -191,10 +197,10 @@ fn a_settlement_after_the_time_is_over_makes_no_call() {
     tracker.received(1, vec![arrival("a", "")], at(0), at(10));
     let a = take(&mut tracker, "a", at(10));
     let extend = tracker.calls(9, at(45)).remove(0);
-    tracker.answered(a, extend.request, Answer::Retry("a"), at(45), at(59));
+    tracker.answered(a, extend.request, HandleAnswer::Retry("a"), at(45), at(59));
 
     // The broker's timer started between request and response, so the handle may be valid until second 70.
-    assert_eq!(tracker.settle(a, Settlement::Ack, at(70)), Err(Expired));
+    assert_eq!(tracker.settle(a, Disposition::Ack, at(70)), Err(HandleExpired));
     assert!(tracker.calls(9, at(70)).is_empty());
     assert!(tracker.idle());
 }
@@ -207,23 +213,23 @@ fn a_handle_that_the_broker_reports_as_expired_is_dropped() {
     let b = take(&mut tracker, "b", at(0));
     let extends = tracker.calls(9, at(45));
     for call in extends {
-        tracker.answered(call.ticket, call.request, Answer::Expired, at(45), at(45));
+        tracker.answered(call.ticket, call.request, HandleAnswer::Expired, at(45), at(45));
     }
-    assert_eq!(tracker.settle(a, Settlement::Ack, at(46)), Err(Expired));
-    assert_eq!(tracker.settle(b, Settlement::Return(Duration::ZERO), at(46)), Err(Expired));
+    assert_eq!(tracker.settle(a, Disposition::Ack, at(46)), Err(HandleExpired));
+    assert_eq!(tracker.settle(b, Disposition::Return(Duration::ZERO), at(46)), Err(HandleExpired));
     assert!(tracker.idle());
 }
 
 #[test]
 fn an_acknowledgement_without_an_answer_is_sent_again_while_the_handle_may_be_good() {
     let (mut tracker, a) = processing_first(false, &["a"], "");
-    tracker.settle(a, Settlement::Ack, at(0)).unwrap();
+    tracker.settle(a, Disposition::Ack, at(0)).unwrap();
     let mut sent = Vec::new();
     let mut now = at(0);
     loop {
         for call in tracker.calls(9, now) {
             sent.push(now.since_origin().as_millis());
-            tracker.answered(a, call.request, Answer::Retry("a"), now, now);
+            tracker.answered(a, call.request, HandleAnswer::Retry("a"), now, now);
         }
         let Some(moment) = tracker.next_deadline().filter(|_| !tracker.idle()) else { break };
         now = moment;
@@ -237,11 +243,11 @@ fn an_acknowledgement_without_an_answer_is_sent_again_while_the_handle_may_be_go
 fn returning_a_message_is_attempted_three_times() {
     let (mut tracker, a) = processing_first(false, &["a"], "");
     let delay = Duration::from_secs(5);
-    tracker.settle(a, Settlement::Return(delay), at(0)).unwrap();
+    tracker.settle(a, Disposition::Return(delay), at(0)).unwrap();
     for moment in [0, 100, 300] {
         let call = tracker.calls(9, after(moment)).remove(0);
-        assert_eq!(call.request, Request::Settle(Settlement::Return(delay)));
-        tracker.answered(a, call.request, Answer::Retry("a"), after(moment), after(moment));
+        assert_eq!(call.request, HandleRequest::Settle(Disposition::Return(delay)));
+        tracker.answered(a, call.request, HandleAnswer::Retry("a"), after(moment), after(moment));
     }
     assert!(tracker.idle());
 }
@@ -250,10 +256,10 @@ fn returning_a_message_is_attempted_three_times() {
 #[test]
 fn a_message_that_the_dead_letter_topic_refuses_is_acknowledged() {
     let (mut tracker, a) = processing_first(false, &["a"], "");
-    tracker.settle(a, Settlement::DeadLetter, at(0)).unwrap();
+    tracker.settle(a, Disposition::DeadLetter, at(0)).unwrap();
     let call = tracker.calls(9, at(0)).remove(0);
-    assert_eq!(call.request, Request::Settle(Settlement::DeadLetter));
-    tracker.answered(a, call.request, Answer::Refused("a"), at(0), at(0));
+    assert_eq!(call.request, HandleRequest::Settle(Disposition::DeadLetter));
+    tracker.answered(a, call.request, HandleAnswer::Refused("a"), at(0), at(0));
 
     assert_eq!(requests(&tracker.calls(9, at(1))), [("a", ACK)]);
 }
@@ -271,7 +277,7 @@ fn a_stop_releases_only_undelivered_messages() {
         // A receive that was pending during the stop.
         tracker.received(1, vec![arrival("d", "group")], at(0), at(2));
         assert_eq!(requests(&tracker.calls(9, at(2))), [("d", RELEASE)]);
-        tracker.settle(a, Settlement::Ack, at(3)).unwrap();
+        tracker.settle(a, Disposition::Ack, at(3)).unwrap();
         assert_eq!(requests(&tracker.calls(9, at(3))), [("a", ACK)]);
     }
 }
@@ -285,7 +291,7 @@ fn in_an_ordered_group_the_next_message_comes_when_the_one_before_it_is_settled(
     take(&mut tracker, "b1", at(0));
     assert_eq!(next(&mut tracker, at(0)), None);
 
-    tracker.settle(a1, Settlement::Ack, at(1)).unwrap();
+    tracker.settle(a1, Disposition::Ack, at(1)).unwrap();
 
     take(&mut tracker, "a2", at(1));
 }
@@ -293,7 +299,7 @@ fn in_an_ordered_group_the_next_message_comes_when_the_one_before_it_is_settled(
 #[test]
 fn a_failed_ordered_message_is_retried_locally_after_its_delay() {
     let (mut tracker, a1) = processing_first(true, &["a1", "a2"], "a");
-    tracker.settle(a1, Settlement::Return(Duration::from_secs(5)), at(1)).unwrap();
+    tracker.settle(a1, Disposition::Return(Duration::from_secs(5)), at(1)).unwrap();
 
     assert!(tracker.calls(9, at(5)).is_empty(), "a local retry makes no call to the broker");
     assert_eq!(next(&mut tracker, at(5)), None);
@@ -302,7 +308,7 @@ fn a_failed_ordered_message_is_retried_locally_after_its_delay() {
     let (again, message) = tracker.next(at(6)).unwrap();
 
     assert_eq!((message.id.as_deref(), message.delivery_count, message.redelivered), (Some("a1"), 2, true));
-    tracker.settle(again, Settlement::DeadLetter, at(7)).unwrap();
+    tracker.settle(again, Disposition::DeadLetter, at(7)).unwrap();
     take(&mut tracker, "a2", at(7));
 }
 
@@ -313,17 +319,23 @@ fn nothing_overtakes_a_message_that_has_to_come_again_from_the_broker() {
     // Both extensions fail, so the broker redelivers the whole queue.
     for moment in [45, 53, 60] {
         for call in tracker.calls(9, at(moment)) {
-            tracker.answered(call.ticket, call.request, Answer::Retry(call.handle), at(moment), at(moment));
+            tracker.answered(
+                call.ticket,
+                call.request,
+                HandleAnswer::Retry(call.handle),
+                at(moment),
+                at(moment),
+            );
         }
     }
     receive(&mut tracker, &["a1 again", "a2 again"], "a", 61);
 
-    let returned = tracker.settle(a1, Settlement::Return(Duration::ZERO), at(62));
+    let returned = tracker.settle(a1, Disposition::Return(Duration::ZERO), at(62));
 
-    assert_eq!(returned, Err(Expired));
+    assert_eq!(returned, Err(HandleExpired));
     let first = take(&mut tracker, "a1 again", at(62));
     assert_eq!(next(&mut tracker, at(62)), None);
-    tracker.settle(first, Settlement::Ack, at(63)).unwrap();
+    tracker.settle(first, Disposition::Ack, at(63)).unwrap();
     take(&mut tracker, "a2 again", at(63));
 }
 
@@ -335,9 +347,9 @@ fn the_successors_of_an_expired_message_are_released() {
     receive(&mut tracker, &["a2"], "a", 30);
     let a1 = take(&mut tracker, "a1", at(30));
     let extend = tracker.calls(9, at(45)).remove(0);
-    tracker.answered(a1, extend.request, Answer::Expired, at(45), at(46));
+    tracker.answered(a1, extend.request, HandleAnswer::Expired, at(45), at(46));
 
-    assert_eq!(tracker.settle(a1, Settlement::Return(Duration::ZERO), at(47)), Err(Expired));
+    assert_eq!(tracker.settle(a1, Disposition::Return(Duration::ZERO), at(47)), Err(HandleExpired));
 
     assert_eq!(next(&mut tracker, at(47)), None);
     assert_eq!(requests(&tracker.calls(9, at(47))), [("a2", RELEASE)]);
@@ -350,7 +362,7 @@ fn a_redelivery_waits_while_the_original_is_being_processed() {
     receive(&mut tracker, &["a1 again"], "a", 61);
     assert_eq!(next(&mut tracker, at(61)), None);
 
-    assert_eq!(tracker.settle(a1, Settlement::Ack, at(62)), Err(Expired));
+    assert_eq!(tracker.settle(a1, Disposition::Ack, at(62)), Err(HandleExpired));
 
     take(&mut tracker, "a1 again", at(62));
 }
@@ -358,8 +370,8 @@ fn a_redelivery_waits_while_the_original_is_being_processed() {
 /// Otherwise every shutdown would cost each buffered message one of its attempts.
 #[test]
 fn after_a_stop_only_failed_messages_count_an_attempt() {
-    const NOW: Settlement = Settlement::Return(Duration::ZERO);
-    const LATER: Settlement = Settlement::Return(Duration::from_secs(1));
+    const NOW: Disposition = Disposition::Return(Duration::ZERO);
+    const LATER: Disposition = Disposition::Return(Duration::from_secs(1));
     let mut tracker = tracker(false);
     receive(&mut tracker, &["a", "b", "c"], "", 0);
     let [a, b, c] = ["a", "b", "c"].map(|id| take(&mut tracker, id, at(0)));
@@ -369,14 +381,14 @@ fn after_a_stop_only_failed_messages_count_an_attempt() {
     tracker.settle(b, LATER, at(1)).unwrap();
     tracker.settle(c, NOW, at(1)).unwrap();
 
-    let expected = [("a", Request::Settle(NOW)), ("b", Request::Settle(LATER)), ("c", RELEASE)];
+    let expected = [("a", HandleRequest::Settle(NOW)), ("b", HandleRequest::Settle(LATER)), ("c", RELEASE)];
     assert_eq!(requests(&tracker.calls(9, at(1))), expected);
 }
 
 #[test]
 fn a_stop_releases_messages_that_wait_for_a_local_retry() {
     let (mut tracker, a1) = processing_first(true, &["a1", "a2"], "a");
-    tracker.settle(a1, Settlement::Return(Duration::from_secs(30)), at(0)).unwrap();
+    tracker.settle(a1, Disposition::Return(Duration::from_secs(30)), at(0)).unwrap();
     tracker.stop(at(1));
 
     assert_eq!(requests(&tracker.calls(9, at(1))), [("a1", RELEASE), ("a2", RELEASE)]);

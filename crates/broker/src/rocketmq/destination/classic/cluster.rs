@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::layout::select;
 use super::outcome::{missing_topic, postponed};
-use super::request::Queued;
+use super::request::QueuedEvent;
 use super::{ClassicConnector, KeyMoves, KeyPlacement};
 use crate::rocketmq::{MessageType, PROBE_TOPIC};
 
@@ -31,10 +31,10 @@ const REFRESH_AFTER_FAILURE: Duration = Duration::from_secs(1);
 /// Each lookup opens a connection, and rows can name any number of topics.
 const LOOKUPS_MAX: usize = 8;
 
-type Lookup = Result<Option<PublishRoute>, AdminError>;
+type RouteAnswer = Result<Option<PublishRoute>, AdminError>;
 
 #[derive(Default)]
-struct Topic {
+struct RoutedTopic {
     /// Kept while lookups fail or find nothing. A name server forgets a topic whose brokers are down, so only a broker
     /// can say that the topic was deleted.
     layout: Option<PublishRoute>,
@@ -53,11 +53,11 @@ pub(super) struct Cluster {
     needs_timer: bool,
     /// The topics that are looked up before their first event, and also while they are missing.
     declared: Vec<String>,
-    topics: BTreeMap<String, Topic>,
+    topics: BTreeMap<String, RoutedTopic>,
     /// By address.
     links: BTreeMap<String, Link>,
     link_changed: Arc<Notify>,
-    lookups: JoinSet<(String, Lookup)>,
+    lookups: JoinSet<(String, RouteAnswer)>,
     lookup_slots: Arc<Semaphore>,
     next_refresh_check: Instant,
 }
@@ -129,7 +129,7 @@ impl Cluster {
 
     /// Refreshes a topic's route soon, because a request has failed.
     pub fn expire(&mut self, topic: &str) {
-        if let Some(Topic { refresh_at: Some(at), .. }) = self.topics.get_mut(topic) {
+        if let Some(RoutedTopic { refresh_at: Some(at), .. }) = self.topics.get_mut(topic) {
             *at = Instant::now();
         }
     }
@@ -149,7 +149,7 @@ impl Cluster {
     }
 
     /// Returns a queue on a broker that is up and has not failed the event, unless the event must keep its queue.
-    pub fn select_other_queue(&self, event: &Queued) -> Option<Queue> {
+    pub fn select_other_queue(&self, event: &QueuedEvent) -> Option<Queue> {
         let topic = self.topics.get(&event.topic)?;
         let layout = topic.layout.as_ref()?;
         if event.key.is_some() && (layout.is_fixed || self.placement.moves != KeyMoves::OnFailure) {
@@ -202,7 +202,7 @@ impl Cluster {
     }
 
     /// Stores the result of a lookup. If the topic still has no layout, returns the outcome for its waiting events.
-    fn record(&mut self, name: &str, lookup: Lookup) -> Result<(), Outcome> {
+    fn record(&mut self, name: &str, lookup: RouteAnswer) -> Result<(), Outcome> {
         let topic = self.topics.entry(name.to_owned()).or_default();
         topic.last_lookup = Some(lookup.as_ref().map(Option::is_some).map_err(ToString::to_string));
         topic.refresh_at = Some(Instant::now() + if lookup.is_ok() { REFRESH } else { Duration::ZERO });
@@ -231,7 +231,7 @@ impl Cluster {
 
     /// Connects to the masters of all layouts, and drops the links to any others.
     fn update_links(&mut self) {
-        let brokers = self.topics.values().flat_map(Topic::brokers);
+        let brokers = self.topics.values().flat_map(RoutedTopic::brokers);
         let masters: BTreeSet<&String> = brokers.filter_map(|broker| broker.master.as_ref()).collect();
         self.links.retain(|address, _| masters.contains(address));
         for address in masters {
@@ -249,7 +249,7 @@ impl Cluster {
     fn refresh_routes(&mut self) {
         let now = Instant::now();
         self.next_refresh_check = now + REFRESH_AFTER_FAILURE;
-        let is_due = |topic: &Topic| {
+        let is_due = |topic: &RoutedTopic| {
             topic.refresh_at.is_some_and(|at| at <= now)
                 || topic.brokers().any(|broker| is_down(&self.links, broker))
         };
@@ -261,7 +261,7 @@ impl Cluster {
     }
 }
 
-impl Topic {
+impl RoutedTopic {
     fn brokers(&self) -> impl Iterator<Item = &BrokerQueues> {
         self.layout.iter().flat_map(|layout| &layout.brokers)
     }

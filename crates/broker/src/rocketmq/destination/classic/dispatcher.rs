@@ -7,8 +7,8 @@
 //! ```
 //!
 //! A *route* is a name server's list of a topic's brokers and queues, and a *master* is the node of a broker that
-//! takes writes. An event is refused without a request if an earlier event of its key has failed ([`Holds`]), or if
-//! its master is *paused* after a failure, and takes only an occasional event as a probe ([`Pauses`]). After a
+//! takes writes. An event is refused without a request if an earlier event of its key has failed ([`KeyHolds`]), or if
+//! its master is *paused* after a failure, and takes only an occasional event as a probe ([`MasterPauses`]). After a
 //! broker's failure, an event that need not keep its queue moves to another broker.
 
 use std::collections::hash_map::Entry;
@@ -25,35 +25,35 @@ use tokio::time::Instant;
 
 use super::ClassicConnector;
 use super::cluster::Cluster;
-use super::holds::Holds;
+use super::holds::KeyHolds;
 use super::outcome::{is_broker_failure, postponed};
-use super::pauses::Pauses;
-use super::request::{Finished, Queued, Request};
+use super::pauses::MasterPauses;
+use super::request::{ClassicRequest, FinishedRequest, QueuedEvent};
 use crate::rocketmq::StoredStatus;
 
 const BATCH_MESSAGES_MAX: usize = 256;
 const BATCH_BYTES_MAX: usize = 512 * 1024;
 
-pub(super) struct Dispatcher {
+pub(super) struct ClassicDispatcher {
     cluster: Cluster,
     readiness: watch::Sender<Readiness>,
     /// The statuses of reduced durability that count as a confirmation.
     accepted: Arc<[StoredStatus]>,
     batch_bytes_max: usize,
     /// The events that wait for the first route of their topic.
-    unrouted: HashMap<String, Vec<Queued>>,
+    unrouted: HashMap<String, Vec<QueuedEvent>>,
     /// The events that wait for each queue. A queue has an entry while it has a request in flight or is `startable`.
-    waiting: HashMap<Queue, VecDeque<Queued>>,
+    waiting: HashMap<Queue, VecDeque<QueuedEvent>>,
     /// The queues that can start a request.
     startable: Vec<Queue>,
-    holds: Holds,
-    pauses: Pauses,
+    holds: KeyHolds,
+    pauses: MasterPauses,
     /// Counts the calls of `publish_batch`, so that `holds` can compare the order of two events.
     arrivals: u64,
-    requests: JoinSet<Finished>,
+    requests: JoinSet<FinishedRequest>,
 }
 
-impl Dispatcher {
+impl ClassicDispatcher {
     pub fn new(connector: &ClassicConnector) -> Self {
         let cluster = Cluster::new(connector);
         Self {
@@ -65,8 +65,8 @@ impl Dispatcher {
             unrouted: HashMap::new(),
             waiting: HashMap::new(),
             startable: Vec::new(),
-            holds: Holds::default(),
-            pauses: Pauses::default(),
+            holds: KeyHolds::default(),
+            pauses: MasterPauses::default(),
             arrivals: 0,
             requests: JoinSet::new(),
         }
@@ -76,7 +76,7 @@ impl Dispatcher {
         self.readiness.subscribe()
     }
 
-    pub async fn run(mut self, mut arrivals: mpsc::UnboundedReceiver<Vec<Queued>>) {
+    pub async fn run(mut self, mut arrivals: mpsc::UnboundedReceiver<Vec<QueuedEvent>>) {
         loop {
             tokio::select! {
                 Some(events) = arrivals.recv() => self.accept(events),
@@ -98,7 +98,7 @@ impl Dispatcher {
         }
     }
 
-    fn accept(&mut self, mut events: Vec<Queued>) {
+    fn accept(&mut self, mut events: Vec<QueuedEvent>) {
         self.arrivals += 1;
         for event in &mut events {
             event.arrival = self.arrivals;
@@ -107,7 +107,7 @@ impl Dispatcher {
     }
 
     /// Puts each event in line for its queue or for its topic's route, or reports why it is refused.
-    fn assign(&mut self, events: Vec<Queued>) {
+    fn assign(&mut self, events: Vec<QueuedEvent>) {
         for event in events {
             if !self.cluster.has_route(&event.topic) {
                 self.cluster.look_up(&event.topic);
@@ -127,7 +127,7 @@ impl Dispatcher {
         }
     }
 
-    fn enqueue(&mut self, queue: Queue, event: Queued) {
+    fn enqueue(&mut self, queue: Queue, event: QueuedEvent) {
         if let Err(refusal) = self.pauses.admit(&queue.broker, event.deadline) {
             return self.report_or_move(&queue, event, refusal);
         }
@@ -139,7 +139,7 @@ impl Dispatcher {
     }
 
     /// Reports an event's outcome in `queue`, unless that broker has failed and the event may try another one.
-    fn report_or_move(&mut self, queue: &Queue, mut event: Queued, outcome: Outcome) {
+    fn report_or_move(&mut self, queue: &Queue, mut event: QueuedEvent, outcome: Outcome) {
         if is_broker_failure(&outcome) && event.deadline > Instant::now() {
             event.failed_brokers.push(queue.broker.clone());
             if let Some(other) = self.cluster.select_other_queue(&event) {
@@ -169,7 +169,7 @@ impl Dispatcher {
             self.waiting.remove(&queue);
             return;
         };
-        let request = Request {
+        let request = ClassicRequest {
             link: self.cluster.link(&queue),
             accepted: Arc::clone(&self.accepted),
             has_other_masters: self.cluster.has_several_masters(),
@@ -184,7 +184,7 @@ impl Dispatcher {
     /// With several masters, the first try gets half of the publish's time, which leaves the rest for another
     /// master. A probe of a paused master that cannot move elsewhere gets all of it, so that a slow master can
     /// still confirm.
-    fn timeout(&self, queue: &Queue, first: &Queued) -> Option<Duration> {
+    fn timeout(&self, queue: &Queue, first: &QueuedEvent) -> Option<Duration> {
         let is_unmovable_probe =
             self.pauses.refusal(&queue.broker).is_some() && self.cluster.select_other_queue(first).is_none();
         (self.cluster.has_several_masters() && first.failed_brokers.is_empty() && !is_unmovable_probe)
@@ -193,7 +193,7 @@ impl Dispatcher {
 
     /// Reports a request's outcomes. After a failure, withdraws the waiting events that would overtake a failed one, or
     /// whose master is paused.
-    fn finish(&mut self, Finished { queue, health, outcomes }: Finished) {
+    fn finish(&mut self, FinishedRequest { queue, health, outcomes }: FinishedRequest) {
         self.pauses.record(&queue.broker, health);
         let has_failed = outcomes.iter().any(|(_, outcome)| !matches!(outcome, Outcome::Confirmed(_)));
         for (event, outcome) in outcomes {
@@ -215,7 +215,7 @@ impl Dispatcher {
 }
 
 /// Takes the events for one request. The first is taken even if it is too large for a batch, or must be sent alone.
-fn take_batch(waiting: &mut VecDeque<Queued>, bytes_max: usize) -> Vec<Queued> {
+fn take_batch(waiting: &mut VecDeque<QueuedEvent>, bytes_max: usize) -> Vec<QueuedEvent> {
     let mut bytes = 0;
     let fitting = waiting.iter().take(BATCH_MESSAGES_MAX).take_while(|event| {
         bytes += event.message.size();

@@ -1,6 +1,6 @@
 //! Keeps the later events of a key from overtaking the retry of a failed one. A *key* is the hash of an aggregate
 //! id, which selects the event's RocketMQ queue. The dispatcher passes new events and their outcomes through
-//! [`Holds`].
+//! [`KeyHolds`].
 //!
 //! The relay learns of a failure with a delay, and publishes more events of the key meanwhile. After a brief
 //! failure, such as "broker busy", the broker would store those before the retry.
@@ -14,15 +14,15 @@ use std::time::Duration;
 use consign_core::outcome::Outcome;
 use tokio::time::Instant;
 
-use super::request::{Queued, refusal_behind};
+use super::request::{QueuedEvent, refusal_behind};
 
 /// The retry may never come, as when another relay takes the event.
 const HOLD_MAX: Duration = Duration::from_secs(2);
 
-struct Hold {
+struct KeyHold {
     /// The failed event.
     event_id: String,
-    /// Its [place](Queued::place) in the order of publishes.
+    /// Its [place](QueuedEvent::place) in the order of publishes.
     place: (u64, usize),
     /// The number of the last `publish_batch` call in which the hold refused an event. If the failed event follows
     /// in the same call, the relay has ordered it behind the refused one, so it must be refused too.
@@ -34,11 +34,11 @@ struct Hold {
 
 /// By topic and key.
 #[derive(Default)]
-pub(super) struct Holds(HashMap<String, HashMap<u32, Hold>>);
+pub(super) struct KeyHolds(HashMap<String, HashMap<u32, KeyHold>>);
 
-impl Holds {
+impl KeyHolds {
     /// Reports an outcome, and starts a hold unless an earlier event of the key has one.
-    pub fn report(&mut self, event: Queued, outcome: Outcome) {
+    pub fn report(&mut self, event: QueuedEvent, outcome: Outcome) {
         let refusal = refusal_behind(&outcome);
         event.report(outcome);
         let (Some(key), Some(refusal)) = (event.key, refusal) else { return };
@@ -46,13 +46,13 @@ impl Holds {
         let keys = self.0.entry(event.topic).or_default();
         if keys.get(&key).is_none_or(|hold| place < hold.place || hold.event_id == event.id) {
             let until = Instant::now() + HOLD_MAX;
-            keys.insert(key, Hold { event_id: event.id, place, refused_arrival: None, refusal, until });
+            keys.insert(key, KeyHold { event_id: event.id, place, refused_arrival: None, refusal, until });
         }
     }
 
     /// Returns whether a new event may be sent, and otherwise reports its refusal. The retry ends its key's hold,
     /// unless it would overtake a refused event of its own batch.
-    pub fn admit(&mut self, event: &Queued) -> bool {
+    pub fn admit(&mut self, event: &QueuedEvent) -> bool {
         let (Some(key), Some(keys)) = (event.key, self.0.get_mut(&event.topic)) else { return true };
         if let Some(hold) = keys.get_mut(&key)
             && (hold.event_id != event.id || hold.refused_arrival == Some(event.arrival))
@@ -66,7 +66,7 @@ impl Holds {
     }
 
     /// Returns the refusal of an admitted event, if an earlier one of its key has failed since.
-    pub fn refusal(&self, event: &Queued) -> Option<Outcome> {
+    pub fn refusal(&self, event: &QueuedEvent) -> Option<Outcome> {
         let hold = self.0.get(&event.topic)?.get(&event.key?)?;
         (hold.place < event.place()).then(|| hold.refusal.clone())
     }
@@ -90,9 +90,9 @@ mod tests {
     use super::super::outcome::{postponed, timed_out};
     use super::*;
 
-    fn event(topic: &str, key: u32, id: &str) -> Queued {
+    fn event(topic: &str, key: u32, id: &str) -> QueuedEvent {
         static ARRIVALS: AtomicU64 = AtomicU64::new(0);
-        Queued {
+        QueuedEvent {
             id: id.into(),
             message: EncodedMessage::new(&Message::default()).unwrap(),
             topic: topic.into(),
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn a_key_is_held_until_the_retry_of_its_first_failed_event() {
-        let mut holds = Holds::default();
+        let mut holds = KeyHolds::default();
         for id in ["1", "2"] {
             holds.report(event("t", 7, id), postponed("busy"));
         }
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn a_probe_that_fails_after_a_later_event_takes_over_the_hold() {
-        let mut holds = Holds::default();
+        let mut holds = KeyHolds::default();
         let [probe, later] = ["1", "2"].map(|id| event("t", 7, id));
         holds.report(later, postponed("paused"));
         assert_eq!(holds.refusal(&probe), None);
@@ -134,17 +134,17 @@ mod tests {
 
     #[test]
     fn a_retry_does_not_overtake_a_refused_event_of_its_batch() {
-        let mut holds = Holds::default();
+        let mut holds = KeyHolds::default();
         holds.report(event("t", 7, "2"), timed_out());
         let first = event("t", 7, "1");
-        let retry = Queued { arrival: first.arrival, index: 1, ..event("t", 7, "2") };
+        let retry = QueuedEvent { arrival: first.arrival, index: 1, ..event("t", 7, "2") };
 
         assert_eq!([first, retry].map(|event| holds.admit(&event)), [false, false]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_hold_ends_without_a_retry() {
-        let mut holds = Holds::default();
+        let mut holds = KeyHolds::default();
         holds.report(event("t", 7, "1"), timed_out());
 
         for is_admitted in [false, true] {

@@ -1,5 +1,5 @@
 //! Converts the result of a send over RocketMQ's classic protocol to an [`Outcome`] for the relay, and to the
-//! [`Health`] of the broker's master. The codes are from `ResponseCode` and `SendMessageProcessor` in
+//! [`MasterHealth`] of the broker's master. The codes are from `ResponseCode` and `SendMessageProcessor` in
 //! apache/rocketmq.
 //!
 //! The failure of one broker is marked with [`partition_reason`]. The relay then counts no attempt for the event,
@@ -10,7 +10,7 @@ use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
 use consign_rocketmq::internal::{LinkError, Queue, SendResponse};
 
 use crate::rocketmq::StoredStatus;
-use crate::rocketmq::destination::outcome::{Cause, refused};
+use crate::rocketmq::destination::outcome::{SendFault, refused};
 
 const SEND_OK: i32 = 0;
 const SYSTEM_BUSY: i32 = 2;
@@ -22,22 +22,22 @@ const SERVICE_NOT_AVAILABLE: i32 = 14;
 const NO_PERMISSION: i32 = 16;
 const TOPIC_NOT_EXIST: i32 = 17;
 
-enum Meaning {
+enum ResponseMeaning {
     Stored,
     NotDurable(StoredStatus),
-    Failed(Cause),
+    Failed(SendFault),
 }
 
-fn meaning(response: &SendResponse) -> Meaning {
+fn meaning(response: &SendResponse) -> ResponseMeaning {
     match response.code {
-        SEND_OK => Meaning::Stored,
-        FLUSH_DISK_TIMEOUT => Meaning::NotDurable(StoredStatus::MasterPersistenceTimeout),
-        SLAVE_NOT_AVAILABLE => Meaning::NotDurable(StoredStatus::HaNotAvailable),
-        FLUSH_SLAVE_TIMEOUT => Meaning::NotDurable(StoredStatus::SlavePersistenceTimeout),
-        SYSTEM_BUSY | SERVICE_NOT_AVAILABLE | NO_PERMISSION => Meaning::Failed(Cause::Broker),
-        TOPIC_NOT_EXIST => Meaning::Failed(Cause::Route),
-        code => Meaning::Failed(match Cause::of(&response.remark) {
-            Cause::Unknown if code == MESSAGE_ILLEGAL => Cause::Message,
+        SEND_OK => ResponseMeaning::Stored,
+        FLUSH_DISK_TIMEOUT => ResponseMeaning::NotDurable(StoredStatus::MasterPersistenceTimeout),
+        SLAVE_NOT_AVAILABLE => ResponseMeaning::NotDurable(StoredStatus::HaNotAvailable),
+        FLUSH_SLAVE_TIMEOUT => ResponseMeaning::NotDurable(StoredStatus::SlavePersistenceTimeout),
+        SYSTEM_BUSY | SERVICE_NOT_AVAILABLE | NO_PERMISSION => ResponseMeaning::Failed(SendFault::Broker),
+        TOPIC_NOT_EXIST => ResponseMeaning::Failed(SendFault::Route),
+        code => ResponseMeaning::Failed(match SendFault::of(&response.remark) {
+            SendFault::Unknown if code == MESSAGE_ILLEGAL => SendFault::Message,
             cause => cause,
         }),
     }
@@ -45,11 +45,11 @@ fn meaning(response: &SendResponse) -> Meaning {
 
 /// Returns whether a single message can have caused this response to a batch.
 pub(super) fn may_concern_one_message(response: &SendResponse) -> bool {
-    matches!(meaning(response), Meaning::Failed(Cause::Message | Cause::Unknown))
+    matches!(meaning(response), ResponseMeaning::Failed(SendFault::Message | SendFault::Unknown))
 }
 
 /// What a request shows about its master, which decides whether [`super::pauses`] stops sending to that master.
-pub(super) enum Health {
+pub(super) enum MasterHealth {
     /// The master has confirmed the messages, which ends a pause.
     Confirms,
     /// The master timed out, or stored the messages without the required durability. This starts a pause.
@@ -62,16 +62,19 @@ pub(super) fn health(
     result: &Result<SendResponse, LinkError>,
     broker: &str,
     accepted: &[StoredStatus],
-) -> Health {
-    let failed =
-        |how: &str| Health::LeavesInDoubt(format!("broker {broker} {how}: check that master and its slaves"));
+) -> MasterHealth {
+    let failed = |how: &str| {
+        MasterHealth::LeavesInDoubt(format!("broker {broker} {how}: check that master and its slaves"))
+    };
     match result.as_ref().map(meaning) {
-        Ok(Meaning::NotDurable(status)) if !accepted.contains(&status) => {
+        Ok(ResponseMeaning::NotDurable(status)) if !accepted.contains(&status) => {
             failed(&format!("answered {}", status.name()))
         }
-        Ok(Meaning::Stored | Meaning::NotDurable(_)) => Health::Confirms,
+        Ok(ResponseMeaning::Stored | ResponseMeaning::NotDurable(_)) => MasterHealth::Confirms,
         Err(LinkError::TimedOut) => failed("did not respond in time"),
-        Ok(Meaning::Failed(_)) | Err(LinkError::NotSent(_) | LinkError::Lost(_)) => Health::Undecided,
+        Ok(ResponseMeaning::Failed(_)) | Err(LinkError::NotSent(_) | LinkError::Lost(_)) => {
+            MasterHealth::Undecided
+        }
     }
 }
 
@@ -102,24 +105,26 @@ pub(super) fn outcome(
     let text = || format!("broker {broker} answered code {}: {}", response.code, response.remark);
     let inconclusive = |text| Outcome::Unknown(UnknownReason::Inconclusive(text));
     match meaning(response) {
-        Meaning::Stored => match response.offset {
+        ResponseMeaning::Stored => match response.offset {
             Some(first) => Outcome::Confirmed(Proof::Stored {
                 endpoint: broker.clone(),
                 offset: first.saturating_add(position),
             }),
             None => inconclusive(format!("broker {broker} answered without an offset")),
         },
-        Meaning::NotDurable(status) if accepted.contains(&status) => {
+        ResponseMeaning::NotDurable(status) if accepted.contains(&status) => {
             Outcome::Confirmed(Proof::AcceptedAs { status: status.name() })
         }
         // Each retry stores a duplicate, so this is not marked as a partition's failure: it must be able to open
         // the relay's circuit. With several masters, `request.rs` does not get here, and the master is paused
         // instead.
-        Meaning::NotDurable(status) => inconclusive(format!("broker {broker} answered {}", status.name())),
-        Meaning::Failed(Cause::Route) => unroutable(response.code, text()),
-        Meaning::Failed(Cause::Message) => Outcome::Rejected { reason: text() },
-        Meaning::Failed(Cause::Broker) => postponed(&text()),
-        Meaning::Failed(Cause::Unknown) => inconclusive(text()),
+        ResponseMeaning::NotDurable(status) => {
+            inconclusive(format!("broker {broker} answered {}", status.name()))
+        }
+        ResponseMeaning::Failed(SendFault::Route) => unroutable(response.code, text()),
+        ResponseMeaning::Failed(SendFault::Message) => Outcome::Rejected { reason: text() },
+        ResponseMeaning::Failed(SendFault::Broker) => postponed(&text()),
+        ResponseMeaning::Failed(SendFault::Unknown) => inconclusive(text()),
     }
 }
 

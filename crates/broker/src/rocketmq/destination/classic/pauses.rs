@@ -18,13 +18,13 @@ use std::time::Duration;
 use consign_core::outcome::Outcome;
 use tokio::time::Instant;
 
-use super::outcome::{Health, postponed};
+use super::outcome::{MasterHealth, postponed};
 
 /// The wait for the next probe equals the time for which the master has been paused, within these bounds.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(4);
 
-struct Pause {
+struct MasterPause {
     refusal: Outcome,
     since: Instant,
     probe_at: Instant,
@@ -32,25 +32,25 @@ struct Pause {
 
 /// By broker name.
 #[derive(Default)]
-pub(super) struct Pauses(HashMap<String, Pause>);
+pub(super) struct MasterPauses(HashMap<String, MasterPause>);
 
-impl Pauses {
+impl MasterPauses {
     /// Records the end of a request.
-    pub fn record(&mut self, broker: &str, health: Health) {
+    pub fn record(&mut self, broker: &str, health: MasterHealth) {
         let now = Instant::now();
         match health {
-            Health::Confirms => {
+            MasterHealth::Confirms => {
                 if self.0.remove(broker).is_some() {
                     tracing::info!(broker, "the RocketMQ master confirms messages again");
                 }
             }
-            Health::LeavesInDoubt(reason) => {
+            MasterHealth::LeavesInDoubt(reason) => {
                 self.0.entry(broker.to_owned()).or_insert_with(|| {
                     tracing::warn!(broker, reason, "pausing a RocketMQ master until it confirms a probe");
-                    Pause { refusal: postponed(&reason), since: now, probe_at: now }
+                    MasterPause { refusal: postponed(&reason), since: now, probe_at: now }
                 });
             }
-            Health::Undecided => {}
+            MasterHealth::Undecided => {}
         }
         if let Some(pause) = self.0.get_mut(broker) {
             pause.probe_at = now + (now - pause.since).clamp(PAUSE_MIN, PAUSE_MAX);

@@ -16,16 +16,16 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::outcome::{
-    Health, health, in_doubt, is_broker_failure, may_concern_one_message, outcome, postponed,
+    MasterHealth, health, in_doubt, is_broker_failure, may_concern_one_message, outcome, postponed,
 };
 use crate::rocketmq::StoredStatus;
 use crate::rocketmq::destination::outcome::refused;
 
 /// Takes the outcomes of one `publish_batch`, each with the index of its event.
-pub(super) type Outcomes = mpsc::UnboundedSender<(usize, Outcome)>;
+pub(super) type OutcomeSender = mpsc::UnboundedSender<(usize, Outcome)>;
 
 /// An event that has no outcome yet.
-pub(super) struct Queued {
+pub(super) struct QueuedEvent {
     pub id: String,
     pub message: EncodedMessage,
     pub topic: String,
@@ -43,10 +43,10 @@ pub(super) struct Queued {
     pub failed_brokers: Vec<String>,
     /// Whether one of them may have the message, so that a refusal would be untrue.
     pub may_be_stored: bool,
-    pub outcomes: Outcomes,
+    pub outcomes: OutcomeSender,
 }
 
-impl Queued {
+impl QueuedEvent {
     /// Returns its place in the order of publishes.
     pub const fn place(&self) -> (u64, usize) {
         (self.arrival, self.index)
@@ -87,16 +87,16 @@ pub(super) fn refusal_behind(outcome: &Outcome) -> Option<Outcome> {
 struct FailedKeys(HashMap<u32, Outcome>);
 
 impl FailedKeys {
-    fn record(&mut self, event: &Queued, outcome: &Outcome) {
+    fn record(&mut self, event: &QueuedEvent, outcome: &Outcome) {
         self.0.extend(event.key.zip(refusal_behind(outcome)));
     }
 
-    fn refusal(&self, event: &Queued) -> Option<Outcome> {
+    fn refusal(&self, event: &QueuedEvent) -> Option<Outcome> {
         self.0.get(&event.key?).cloned()
     }
 }
 
-pub(super) struct Request {
+pub(super) struct ClassicRequest {
     pub queue: Queue,
     /// The connection to the broker's master, or `None` while the broker has no writable master.
     pub link: Option<Link>,
@@ -108,15 +108,15 @@ pub(super) struct Request {
     pub timeout: Option<Duration>,
 }
 
-/// The result of a [`Request`].
-pub(super) struct Finished {
+/// The result of a [`ClassicRequest`].
+pub(super) struct FinishedRequest {
     pub queue: Queue,
-    pub health: Health,
-    pub outcomes: Vec<(Queued, Outcome)>,
+    pub health: MasterHealth,
+    pub outcomes: Vec<(QueuedEvent, Outcome)>,
 }
 
-impl Request {
-    pub async fn send(self, batch: Vec<Queued>) -> Finished {
+impl ClassicRequest {
+    pub async fn send(self, batch: Vec<QueuedEvent>) -> FinishedRequest {
         let now = Instant::now();
         let mut failed_keys = FailedKeys::default();
         let mut done = Vec::with_capacity(batch.len());
@@ -144,11 +144,15 @@ impl Request {
             );
         }
 
-        Finished { health: self.health(&result), queue: self.queue, outcomes: done }
+        FinishedRequest { health: self.health(&result), queue: self.queue, outcomes: done }
     }
 
     /// Repeats a failed batch one message at a time, because the broker does not name the message that failed it.
-    async fn send_each(&self, batch: Vec<Queued>, batch_outcome: &Outcome) -> Vec<(Queued, Outcome)> {
+    async fn send_each(
+        &self,
+        batch: Vec<QueuedEvent>,
+        batch_outcome: &Outcome,
+    ) -> Vec<(QueuedEvent, Outcome)> {
         let mut failed_keys = FailedKeys::default();
         let mut done = Vec::with_capacity(batch.len());
         for event in batch {
@@ -167,7 +171,7 @@ impl Request {
     }
 
     /// Sends the events in one request, and waits for the response until their earliest deadline or the `timeout`.
-    async fn exchange(&self, events: &[Queued]) -> Result<SendResponse, LinkError> {
+    async fn exchange(&self, events: &[QueuedEvent]) -> Result<SendResponse, LinkError> {
         let not_sent = |reason: &str| LinkError::NotSent(reason.to_owned());
         let earliest = events.iter().map(|event| event.deadline).min();
         let deadline = earliest
@@ -186,15 +190,21 @@ impl Request {
 
     /// Returns what the result shows about the master, for [`super::pauses`]. A sole master is never paused,
     /// because its failure is the destination's, which the relay's circuit breaker handles.
-    fn health(&self, result: &Result<SendResponse, LinkError>) -> Health {
+    fn health(&self, result: &Result<SendResponse, LinkError>) -> MasterHealth {
         let health = health(result, &self.queue.broker, &self.accepted);
-        if self.has_other_masters || matches!(health, Health::Confirms) { health } else { Health::Undecided }
+        if self.has_other_masters || matches!(health, MasterHealth::Confirms) {
+            health
+        } else {
+            MasterHealth::Undecided
+        }
     }
 
     fn outcome(&self, result: &Result<SendResponse, LinkError>, position: i64) -> Outcome {
         match self.health(result) {
-            Health::LeavesInDoubt(reason) => in_doubt(&reason),
-            Health::Confirms | Health::Undecided => outcome(result, &self.queue, position, &self.accepted),
+            MasterHealth::LeavesInDoubt(reason) => in_doubt(&reason),
+            MasterHealth::Confirms | MasterHealth::Undecided => {
+                outcome(result, &self.queue, position, &self.accepted)
+            }
         }
     }
 }
