@@ -270,20 +270,7 @@ impl<D: RandomSource> Relay<D> {
             Input::SettleFailed(batch, error) => self.settle_failed(now, batch, error),
             Input::Swept(swept) => self.handle_swept(now, swept),
             Input::SweepFailed(error) => self.sweep_failed(now, error),
-            Input::Trouble(known) => {
-                // The table of systemic failures also carries the entries by which relays arrange a handover.
-                let (entries, failures): (Vec<_>, _) =
-                    known.into_iter().partition(SystemicFailure::is_handover);
-                self.handover.read(now, &self.routes, &entries);
-                self.compare_reach(now, &entries);
-
-                for route in self.route_circuits.merge(now, failures) {
-                    self.resume_route(route);
-                }
-                for scope in self.route_circuits.take_replaced_routes() {
-                    self.wake_route(AwaitedRoute::Circuit { scope });
-                }
-            }
+            Input::Trouble(known) => self.merge_shared_failures(now, known),
             Input::TroubleUnshared(error) => self.route_circuits.exchange_failed(now, &error),
             Input::Readiness(name, readiness) => self.update_readiness(now, name, readiness),
             Input::Wakeup => self.wake(now),
@@ -293,6 +280,20 @@ impl<D: RandomSource> Relay<D> {
         }
 
         self.advance(now);
+    }
+
+    fn merge_shared_failures(&mut self, now: Monotonic, known: Vec<SystemicFailure>) {
+        // The table of systemic failures also carries the entries by which relays arrange a handover.
+        let (entries, failures): (Vec<_>, _) = known.into_iter().partition(SystemicFailure::is_handover);
+        self.handover.read(now, &self.routes, &entries);
+        self.compare_reach(now, &entries);
+
+        for route in self.route_circuits.merge(now, failures) {
+            self.resume_route(route);
+        }
+        for scope in self.route_circuits.take_replaced_routes() {
+            self.wake_route(AwaitedRoute::Circuit { scope });
+        }
     }
 
     /// Records an outcome like [`Input::Outcome`], but starts no further work. After the last of several outcomes,
@@ -397,7 +398,16 @@ impl<D: RandomSource> Relay<D> {
         self.sweep(now);
         self.handover.expire(now);
         self.claim(now);
+        self.share_failures(now);
 
+        let busy = self.claiming || self.sweeping || self.held() > 0;
+        if self.phase != RelayPhase::Running && !busy {
+            self.phase = RelayPhase::Stopped;
+            self.commands.push_back(Command::Stopped);
+        }
+    }
+
+    fn share_failures(&mut self, now: Monotonic) {
         if let Some(at) = self.handover.exchange_at() {
             self.route_circuits.exchange_by(at);
         }
@@ -407,12 +417,6 @@ impl<D: RandomSource> Relay<D> {
             notes.extend(self.handover_entries(now));
             notes.extend(self.reach_entries(now));
             self.commands.push_back(Command::ShareTrouble(notes));
-        }
-
-        let busy = self.claiming || self.sweeping || self.held() > 0;
-        if self.phase != RelayPhase::Running && !busy {
-            self.phase = RelayPhase::Stopped;
-            self.commands.push_back(Command::Stopped);
         }
     }
 

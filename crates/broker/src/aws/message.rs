@@ -51,12 +51,7 @@ impl Outgoing {
     pub fn new(event: &Event, sender: &str, default_content_type: &str) -> Self {
         let mut attributes = Headers::new();
         let mut others = BTreeMap::new();
-        let payload = event.payload.as_deref().unwrap_or_default();
-        let (body, encoding) = match str::from_utf8(payload) {
-            Ok("") => (EMPTY_BODY.to_owned(), Some("empty")),
-            Ok(text) if is_text(text) => (text.to_owned(), None),
-            _ => (BASE64_STANDARD.encode(payload), Some("base64")),
-        };
+        let (body, encoding) = Self::encode_body(event.payload.as_deref().unwrap_or_default());
 
         let mut own_attribute_count = 0;
         let mut headers = envelope::headers(event, sender);
@@ -110,6 +105,14 @@ impl Outgoing {
             ));
         }
         Self { body, attributes, group_id: None, deduplication_id: None }
+    }
+
+    fn encode_body(payload: &[u8]) -> (String, Option<&'static str>) {
+        match str::from_utf8(payload) {
+            Ok("") => (EMPTY_BODY.to_owned(), Some("empty")),
+            Ok(text) if is_text(text) => (text.to_owned(), None),
+            _ => (BASE64_STANDARD.encode(payload), Some("base64")),
+        }
     }
 
     /// Returns the size that the services compare with their limit.

@@ -82,44 +82,41 @@ async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
     let advances = check_guards(tx, work).await?;
     check_cutoff(tx, work).await?;
 
-    if let Err(EachFailed { at, error }) = H::apply_each(tx, work).await {
-        // `Met` wraps any error type that a handler returns, whether or not it comes from the database.
-        let is_type_erased = matches!(error, HandlerError::Met(_));
-        let error = match error {
-            HandlerError::Refused(reason) => ProcessError::Handler(reason),
-            HandlerError::Store(error) => classify(error),
-            HandlerError::Met(met) => classify(tx.meaning(met.error())),
-        };
+    if let Err(failed) = H::apply_each(tx, work).await {
+        return Err(halt_for_handler(tx, work.len(), failed).await);
+    }
+    save_progress(tx, work, &advances).await
+}
 
-        // An error of the application's own, such as a timeout, does not show that the message's data is wrong.
-        if is_type_erased && matches!(error, ProcessError::Handler(_)) && !tx.only_statement_failed().await {
-            return Err(blame_operation(
-                work.len(),
-                at,
-                InboxFailure { error, cause: FailureOrigin::Application },
-            ));
-        }
+async fn halt_for_handler<Tx: InboxTransaction>(
+    tx: &mut Tx,
+    operations: usize,
+    EachFailed { at, error }: EachFailed,
+) -> Halt {
+    // `Met` wraps any error type that a handler returns, whether or not it comes from the database.
+    let is_type_erased = matches!(error, HandlerError::Met(_));
+    let error = match error {
+        HandlerError::Refused(reason) => ProcessError::Handler(reason),
+        HandlerError::Store(error) => classify(error),
+        HandlerError::Met(met) => classify(tx.meaning(met.error())),
+    };
 
-        // An error that looks like an outage may come from one handler's statement, if the transaction still
-        // works.
-        if matches!(
-            error,
-            ProcessError::Store(
-                StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::Schema(_)
-            )
-        ) && !Safeguard::StatementErrorIsIsolated.is_disabled_by_test()
-            && tx.only_statement_failed().await
-        {
-            return Err(blame_operation(
-                work.len(),
-                at,
-                InboxFailure { error, cause: FailureOrigin::Statement },
-            ));
-        }
-        return Err(halt_for_error(work.len(), at, error));
+    // An error of the application's own, such as a timeout, does not show that the message's data is wrong.
+    if is_type_erased && matches!(error, ProcessError::Handler(_)) && !tx.only_statement_failed().await {
+        return blame_operation(operations, at, InboxFailure { error, cause: FailureOrigin::Application });
     }
 
-    save_progress(tx, work, &advances).await
+    // An error that looks like an outage may come from one handler's statement, if the transaction still
+    // works.
+    if matches!(
+        error,
+        ProcessError::Store(StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::Schema(_))
+    ) && !Safeguard::StatementErrorIsIsolated.is_disabled_by_test()
+        && tx.only_statement_failed().await
+    {
+        return blame_operation(operations, at, InboxFailure { error, cause: FailureOrigin::Statement });
+    }
+    halt_for_error(operations, at, error)
 }
 
 /// Halts at the first operation whose marker may have been purged. The markers must be inserted already: a

@@ -127,7 +127,8 @@ impl History {
     /// Resets the history after a reconfiguration, because new routes may have fixed the failures.
     fn reset(&mut self) {
         self.failures.values_mut().for_each(|seen| seen.forgotten = true);
-        (self.sent, self.failed_in_a_row) = Default::default();
+        self.sent = Default::default();
+        self.failed_in_a_row = Default::default();
     }
 }
 

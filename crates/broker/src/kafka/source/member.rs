@@ -317,6 +317,12 @@ impl GroupClient {
             session.unexplained_errors -= 1;
         }
 
+        self.decide_on_rejoin(all_checked);
+        Ok(())
+    }
+
+    fn decide_on_rejoin(&self, all_checked: bool) {
+        let SourceOptions { topic, group, on_lost_records, .. } = &self.shared.options;
         let mut session = self.group().session();
         // If a partition could not be checked, the next call tries again.
         session.out_of_range = !all_checked;
@@ -333,7 +339,6 @@ impl GroupClient {
             self.shared.lost_ranges.fetch_add(1, Ordering::Relaxed);
             session.rejoin = true;
         }
-        Ok(())
     }
 
     /// Commits and leaves the group. Returns the topic's id for the next client.
