@@ -16,6 +16,7 @@ pub mod pause;
 pub mod preview;
 pub mod purge;
 pub mod reconcile;
+#[cfg(unix)]
 pub mod reload;
 pub mod replay;
 pub mod retry;

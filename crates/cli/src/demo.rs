@@ -22,7 +22,7 @@ use consign_operations::output::{self, Exit, Progress};
 
 use audit::Audit;
 use orders::{OrderService, Purchases};
-use processes::{KillPlan, Kind, Processes};
+use processes::{KillPlan, ProcessKind, Processes};
 use world::World;
 
 #[derive(Debug, clap::Args)]
@@ -87,7 +87,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     processes.stop_all().await?;
 
     let audit = Audit::take(&world).await?;
-    let kills = (processes.kills(Kind::Relay), processes.kills(Kind::Consumer));
+    // Windows cannot delete the directory while a database is open.
+    world.connection().close().await;
+    let kills = (processes.kills(ProcessKind::Relay), processes.kills(ProcessKind::Consumer));
     // Only `--serve` causes dead letters on purpose.
     let finished = finished && (arguments.serve || audit.dead_letters() == 0);
     let good = finished && audit.lost == 0 && audit.doubled == 0 && audit.sent == audit.events;
@@ -166,15 +168,15 @@ async fn produce_and_kill(
         let goal = if until.is_some() { made.max(1) } else { u64::from(events) };
 
         processes.replace_killed(world)?;
-        for (kind, done) in [(Kind::Relay, seen.sent), (Kind::Consumer, seen.applied)] {
+        for (kind, done) in [(ProcessKind::Relay, seen.sent), (ProcessKind::Consumer, seen.applied)] {
             if plan.is_kill_due(kind, fraction_done(done, goal)) {
                 processes.kill(kind, &mut plan, world).await?;
             }
         }
 
         progress.update(|| {
-            let relays = processes.kills(Kind::Relay);
-            let consumers = processes.kills(Kind::Consumer);
+            let relays = processes.kills(ProcessKind::Relay);
+            let consumers = processes.kills(ProcessKind::Consumer);
             let world::Counts { sent, undelivered, applied, .. } = seen;
             format!(
                 "produced {made}  sent {sent}  undelivered {undelivered}  applied {applied}  \
@@ -188,7 +190,7 @@ async fn produce_and_kill(
         let drain_by = *deadline.get_or_insert_with(|| Instant::now() + DRAIN_TIMEOUT);
         if seen.is_drained() {
             // Carry out the remaining kills on idle processes, so that every run has the same number.
-            for kind in [Kind::Relay, Kind::Consumer] {
+            for kind in [ProcessKind::Relay, ProcessKind::Consumer] {
                 while plan.has_kills_left(kind) {
                     processes.kill(kind, &mut plan, world).await?;
                 }

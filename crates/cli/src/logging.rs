@@ -11,6 +11,8 @@ use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 
+use crate::platform;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
     // An empty variable counts as unset.
@@ -30,7 +32,7 @@ impl Format {
         if self == Self::Json {
             log.json().flatten_event(true).with_writer(|| JsonLines).init();
             std::panic::set_hook(Box::new(move |panic| self.report_fatal(panic)));
-        } else if journal::receives_stderr() {
+        } else if platform::stderr_is_journal() {
             // The journal adds its own timestamp.
             log.fmt_fields(PrintableFields)
                 .with_ansi(false)
@@ -52,7 +54,7 @@ impl Format {
     /// Reports the error that ends the process, whatever the filter is.
     pub fn report_fatal(self, error: impl fmt::Display) {
         match self {
-            Self::Text if journal::receives_stderr() => {
+            Self::Text if platform::stderr_is_journal() => {
                 for line in error.to_string().lines() {
                     tracing::error!(target: "consign::fatal", "{line}");
                 }

@@ -3,7 +3,7 @@
 //! - `command`: one file per subcommand. `demo`: the crash demo. `lab` and `bench` have their own crates.
 //! - `signals`: graceful shutdown. `reload`: config reloads. `supervisor`: systemd.
 //! - `help`: `--help`. `logging`: logs. `actor`: flags for the audit log. `pace`: rate limits for bulk commands.
-//! - `config_flag`: `--config` in printed commands.
+//! - `config_flag`: `--config` in printed commands. `platform`: what differs between Unix and Windows.
 
 // Unlike the standard macros, these do not panic if the reader of a pipe has exited, as `head` does.
 #[macro_use(eprint, eprintln)]
@@ -18,21 +18,26 @@ mod fuzz;
 mod help;
 mod logging;
 mod pace;
+mod platform;
 // The pages describe a build with every command.
 #[cfg(all(test, feature = "kafka", feature = "tools"))]
 mod reference;
 mod reload;
 mod signals;
+#[cfg(unix)]
 mod supervisor;
 
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::error::ContextKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use consign_config::ConfigError;
 use consign_operations::age;
 use consign_operations::output::{self, Exit};
 use consign_socket::internal::lookup::{self, Process};
+#[cfg(windows)]
+use platform::supervisor;
 
 /// A relay allocates each event on one thread and frees it on another, which costs glibc's allocator a quarter of
 /// the relay's instructions.
@@ -81,6 +86,7 @@ enum Command {
     /// Run only the consumers, check their setup, or dry-run one message.
     Consume(command::consume::Arguments),
     /// Reload the config of a running process, and report whether it was accepted.
+    #[cfg(unix)]
     Reload(command::reload::Arguments),
     /// Inspect a database and a broker, and write a config for them.
     Init(Box<command::init::Arguments>),
@@ -141,17 +147,17 @@ enum Command {
     #[command(hide = true)]
     Man(command::generate::Man),
     /// Measure throughput and latency on the configured database and broker.
-    #[cfg(feature = "tools")]
+    #[cfg(all(unix, feature = "tools"))]
     Bench(consign_bench::Arguments),
     /// Run failure scenarios with and without consign, and compare the results.
-    #[cfg(feature = "tools")]
+    #[cfg(all(unix, feature = "tools"))]
     Lab(consign_lab::Arguments),
     /// Run a fake HTTP provider that fails on request.
     #[cfg(feature = "tools")]
     Stub(command::stub::Arguments),
     /// Internal: a child process of `consign lab`.
     #[command(hide = true)]
-    #[cfg(feature = "tools")]
+    #[cfg(all(unix, feature = "tools"))]
     LabLife(consign_lab::LifeArguments),
     /// Test the relay and consumer logic in a deterministic fault simulator.
     #[cfg(feature = "tools")]
@@ -165,7 +171,7 @@ impl Command {
         match self {
             Self::Run(_) | Self::Relay(_) | Self::Dashboard(_) | Self::Demo(_) => Process::Service,
             Self::Consume(arguments) if !arguments.only_inspects() => Process::Service,
-            #[cfg(feature = "tools")]
+            #[cfg(all(unix, feature = "tools"))]
             Self::Bench(_) | Self::LabLife(_) => Process::Service,
             _ => Process::Command,
         }
@@ -173,21 +179,20 @@ impl Command {
 }
 
 fn main() -> ExitCode {
+    platform::run_main(run)
+}
+
+fn run() -> ExitCode {
     let matches = help::group_subcommands(Cli::command()).try_get_matches();
     let matches = matches.inspect(config_flag::repeat_in_advice);
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
-        Err(error) => {
-            // clap also returns `--help` and `--version` as errors.
-            let exit = if error.use_stderr() { Exit::Usage } else { Exit::Fine };
-            let _ = error.print();
-            return exit.into();
-        }
+        Err(error) => return report_parse_error(&error).into(),
     };
 
     cli.log_format.start(match cli.command {
         // These commands open many clients, and each would log that it has connected.
-        #[cfg(feature = "tools")]
+        #[cfg(all(unix, feature = "tools"))]
         Command::Bench(_) | Command::Lab(_) => Some("warn"),
         _ => None,
     });
@@ -219,6 +224,18 @@ fn main() -> ExitCode {
     exit.into()
 }
 
+fn report_parse_error(error: &clap::Error) -> Exit {
+    let unknown = error.get(ContextKind::InvalidSubcommand);
+    if let Some(explanation) = unknown.and_then(|name| platform::explain_missing_command(&name.to_string())) {
+        output::print_error(explanation);
+        return Exit::Usage;
+    }
+
+    let _ = error.print();
+    // clap also returns `--help` and `--version` as errors.
+    if error.use_stderr() { Exit::Usage } else { Exit::Fine }
+}
+
 async fn dispatch(command: Command) -> anyhow::Result<Exit> {
     use command::run::Role;
     match command {
@@ -226,6 +243,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Run(arguments) => command::run::run_both(arguments).await,
         Command::Relay(arguments) => command::run::run(arguments, Role::Relay).await,
         Command::Consume(arguments) => command::consume::run(arguments).await,
+        #[cfg(unix)]
         Command::Reload(arguments) => command::reload::run(arguments).await,
         Command::Init(arguments) => Box::pin(command::init::run(*arguments)).await,
         Command::Preview(arguments) => command::preview::run(arguments).await,
@@ -253,13 +271,13 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Completions(arguments) => command::generate::completions(&arguments),
         Command::Schema => Ok(output::print_json(&consign_config::json_schema()).map(|()| Exit::Fine)?),
         Command::Man(arguments) => command::generate::man(&arguments),
-        #[cfg(feature = "tools")]
+        #[cfg(all(unix, feature = "tools"))]
         Command::Bench(arguments) => consign_bench::run(arguments).await,
-        #[cfg(feature = "tools")]
+        #[cfg(all(unix, feature = "tools"))]
         Command::Lab(arguments) => consign_lab::run(arguments).await,
         #[cfg(feature = "tools")]
         Command::Stub(arguments) => command::stub::run(arguments).await,
-        #[cfg(feature = "tools")]
+        #[cfg(all(unix, feature = "tools"))]
         Command::LabLife(arguments) => consign_lab::live(arguments).await.map(|()| Exit::Fine),
         #[cfg(feature = "tools")]
         Command::Sim(arguments) => command::sim::run(&arguments),
@@ -268,8 +286,13 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
 
 /// Returns the exit code for an error. An invalid or rejected config is a usage error anywhere in the chain of causes.
 fn exit_of(error: &anyhow::Error) -> Exit {
-    let is_usage =
-        error.chain().any(|cause| cause.is::<ConfigError>() || cause.is::<reload::socket::Rejected>());
+    let is_usage = error.chain().any(|cause| {
+        #[cfg(unix)]
+        if cause.is::<reload::socket::Rejected>() {
+            return true;
+        }
+        cause.is::<ConfigError>()
+    });
     if is_usage { Exit::Usage } else { Exit::Failed }
 }
 

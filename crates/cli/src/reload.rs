@@ -1,22 +1,21 @@
 //! Reloads outboxes, routes, retry policies, relay limits and table schemas on SIGHUP or `consign reload`, and the
 //! credentials of HTTP providers also when their files change.
 
+#[cfg(unix)]
+mod requests;
+#[cfg(unix)]
 pub mod socket;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
-use tokio::signal::unix::{SignalKind, signal};
+use anyhow::bail;
 use tokio::sync::watch;
 
-use crate::supervisor;
-use consign_config::internal::check_new_outboxes;
 use consign_config::parts::Providers;
 use consign_config::{Config, ConfigArguments, Difference, Written};
 use consign_dashboard::Dashboard;
-use socket::{Listener, Rejected, Verdict};
 
 const SECRET_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -41,35 +40,22 @@ pub async fn reconfigure_dashboard(dashboard: Arc<Dashboard>, mut reloads: Reloa
 }
 
 /// Spawns a task that reloads the config on SIGHUP, and on each request at the reload socket.
+#[cfg(unix)]
 pub fn reload_on_request(arguments: ConfigArguments, running: &Config) -> anyhow::Result<Reloads> {
-    let (reloaded, reloads) = watch::channel(None);
-    let mut hangup = signal(SignalKind::hangup()).context("cannot watch for SIGHUP")?;
-    let listener = Listener::from_environment()?;
-    let secrets = SecretFiles::read(&arguments.config, &running.written);
-    let mut reloader = Reloader { arguments, running: running.written.clone(), secrets, reloaded };
+    let (reloader, reloads) = Reloader::new(arguments, running);
+    requests::serve(reloader)?;
+    Ok(reloads)
+}
+
+/// Spawns a task that only follows the secret files, because Windows has no way to request a reload.
+#[cfg(windows)]
+#[expect(clippy::unnecessary_wraps, reason = "the function can fail on Unix")]
+pub fn reload_on_request(arguments: ConfigArguments, running: &Config) -> anyhow::Result<Reloads> {
+    let (mut reloader, reloads) = Reloader::new(arguments, running);
     tokio::spawn(async move {
         loop {
-            let next_client = async { Some(listener.as_ref()?.accept().await) };
-            tokio::select! {
-                Some(()) = hangup.recv() => {
-                    supervisor::report_reloading();
-                    // A signal has no answer, so only the log and the unit's status show the verdict.
-                    let _ = reloader.reload().await;
-                    supervisor::report_reloaded();
-                }
-                // systemd gets no notification here, because the exit code of `consign reload` ends its reload job.
-                Some(mut client) = next_client => {
-                    if client.requests_reload().await {
-                        let verdict = reloader.reload().await;
-                        client.answer(&verdict).await;
-                    }
-                }
-                () = reloader.secrets.changed() => {
-                    if let Some(config) = with_new_secrets(&reloader.arguments, &reloader.running) {
-                        reloader.reloaded.send_replace(Some(config));
-                    }
-                }
-            }
+            reloader.secrets.changed().await;
+            reloader.apply_new_secrets();
         }
     });
     Ok(reloads)
@@ -84,34 +70,16 @@ struct Reloader {
 }
 
 impl Reloader {
-    /// Reloads the config, and reports the verdict in the log and in the unit's status.
-    async fn reload(&mut self) -> Verdict {
-        match self.replace_config().await {
-            Ok(changes) => {
-                let changes =
-                    if changes.is_empty() { "nothing changed".to_owned() } else { changes.join(", ") };
-                tracing::info!("reloaded: {changes}");
-                supervisor::show_reload_rejection(None);
-                Ok(changes)
-            }
-            Err(error) => {
-                // Keep the config, but notify the receivers, so that they read the table schemas again.
-                self.reloaded.send_modify(|_| ());
-                let reason = format!("{error:#}");
-                tracing::error!(error = %reason, "reload rejected; keeping the old config");
-                supervisor::show_reload_rejection(Some(reason.clone()));
-                Err(Rejected { reason })
-            }
-        }
+    fn new(arguments: ConfigArguments, running: &Config) -> (Self, Reloads) {
+        let (reloaded, reloads) = watch::channel(None);
+        let secrets = SecretFiles::read(&arguments.config, &running.written);
+        (Self { arguments, running: running.written.clone(), secrets, reloaded }, reloads)
     }
 
-    async fn replace_config(&mut self) -> anyhow::Result<Vec<String>> {
-        let (config, changes) = load_changes(&self.arguments, &self.running)?;
-        check_new_outboxes(&self.running, &config).await?;
-        self.secrets = SecretFiles::read(&self.arguments.config, &config.written);
-        self.running = config.written.clone();
-        self.reloaded.send_replace(Some(config));
-        Ok(changes)
+    fn apply_new_secrets(&self) {
+        if let Some(config) = with_new_secrets(&self.arguments, &self.running) {
+            self.reloaded.send_replace(Some(config));
+        }
     }
 }
 

@@ -1,12 +1,14 @@
 //! Handles SIGTERM and Ctrl-C. The first signal starts a graceful shutdown, and the second exits immediately.
 
-use std::io::{self, IsTerminal};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use consign::shutdown::ShutdownTrigger;
-use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
+
+use crate::platform::StopSignals;
+pub use crate::platform::watch_terminal;
 
 /// Exit code after a second signal.
 const FORCED: i32 = 1;
@@ -14,10 +16,6 @@ const FORCED: i32 = 1;
 /// Signals within this interval count as one. `timeout` and some supervisors signal a process and, within a
 /// millisecond, its whole process group.
 const DEBOUNCE: Duration = Duration::from_millis(100);
-
-/// A SIGHUP belongs to the closing of a terminal if it arrives at most this long before or after. Some terminals signal
-/// their shell first, and close only when that has exited.
-const HANGUP_WINDOW: Duration = Duration::from_secs(2);
 
 /// Internal to `consign demo`: if this variable is set, the end of standard input also starts a shutdown.
 pub const STOP_WITH_STDIN: &str = "CONSIGN_DEMO_CHILD";
@@ -41,42 +39,12 @@ pub fn watch_between_steps(trigger: ShutdownTrigger) -> anyhow::Result<()> {
     )
 }
 
-/// Starts a shutdown when the terminal closes. A command needs this if it handles SIGHUP, which would otherwise end it.
-///
-/// `nohup` redirects the output. A process that its shell has disowned gets no SIGHUP, and can still be reloaded later.
-pub fn watch_terminal(trigger: Arc<ShutdownTrigger>) -> anyhow::Result<()> {
-    let has_terminal = || io::stderr().is_terminal() || io::stdout().is_terminal();
-    if !has_terminal() {
-        return Ok(());
-    }
-
-    let mut hangup = signal(SignalKind::hangup())?;
-    tokio::spawn(async move {
-        let mut last_hangup = None;
-        while has_terminal() {
-            if timeout(HANGUP_WINDOW / 4, hangup.recv()).await.is_ok() {
-                last_hangup = Some(Instant::now());
-            }
-        }
-
-        let has_hung_up = last_hangup.is_some_and(|at| at.elapsed() <= HANGUP_WINDOW);
-        if has_hung_up || timeout(HANGUP_WINDOW, hangup.recv()).await.is_ok() {
-            tracing::info!("draining, because the terminal was closed");
-            trigger.request();
-        } else {
-            tracing::info!("the terminal was closed without a SIGHUP, so the process keeps running");
-        }
-    });
-    Ok(())
-}
-
 fn watch_with(
     trigger: Arc<ShutdownTrigger>,
     first: &'static str,
     second: &'static str,
 ) -> anyhow::Result<()> {
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut signals = StopSignals::listen()?;
     if std::env::var_os(STOP_WITH_STDIN).is_some() {
         let trigger = Arc::clone(&trigger);
         std::thread::spawn(move || {
@@ -86,29 +54,22 @@ fn watch_with(
     }
 
     tokio::spawn(async move {
-        wait_for_either(&mut terminate, &mut interrupt).await;
+        signals.next().await;
         tracing::info!("{first}");
         trigger.request();
 
         // Discard the signals that arrive within `DEBOUNCE` of the first.
         let again = async {
             loop {
-                wait_for_either(&mut terminate, &mut interrupt).await;
+                signals.next().await;
             }
         };
         let _: Result<(), _> = timeout(DEBOUNCE, again).await;
         tracing::debug!("the next signal will force an exit");
 
-        wait_for_either(&mut terminate, &mut interrupt).await;
+        signals.next().await;
         tracing::warn!("{second}");
         std::process::exit(FORCED);
     });
     Ok(())
-}
-
-async fn wait_for_either(terminate: &mut Signal, interrupt: &mut Signal) {
-    tokio::select! {
-        _ = terminate.recv() => {}
-        _ = interrupt.recv() => {}
-    }
 }

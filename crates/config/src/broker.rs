@@ -150,17 +150,25 @@ macro_rules! brokers {
                     }
                     $(#[cfg(not(feature = $feature))]
                     Self::$variant(_) => {
-                        let text = concat!(
-                            "this build of consign does not support ", $name, ": install a release package, or build ",
-                            "it with `cargo install --locked --path crates/cli --features ", $feature, "`"
-                        );
-                        checker.reject(&format!("{key}.type"), text);
+                        checker.reject(&format!("{key}.type"), explain_missing_feature($name, $feature));
                         None
                     })?
                 )*}
             }
         }
     };
+}
+
+/// Says how to get a build that supports `subject`.
+#[cfg(not(all(feature = "aws", feature = "kafka")))]
+pub(crate) fn explain_missing_feature(subject: &str, feature: &str) -> String {
+    if cfg!(windows) {
+        return format!("consign does not support {subject} on Windows: run it in WSL or in a container");
+    }
+    format!(
+        "this build of consign does not support {subject}: install a release package, or build it with \
+         `cargo install --locked --path crates/cli --features {feature}`"
+    )
 }
 
 brokers! {

@@ -5,11 +5,18 @@ use std::time::Duration;
 
 use crate::value::Timestamp;
 
-/// Quotes `text` as one word of a shell command, unless it needs no quotes.
+/// Quotes `text` as one word of a shell command, unless it needs no quotes. On Windows, the shell is PowerShell.
 pub fn shell_word(text: &str) -> String {
+    if cfg!(windows) { powershell_word(text) } else { posix_word(text) }
+}
+
+/// Messages put commands between backticks, so a command must contain none.
+fn needs_escape(character: char) -> bool {
+    character == '`' || is_hidden(character)
+}
+
+fn posix_word(text: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_:./,+@%=".contains(character);
-    // Messages put commands between backticks, so a command must contain none.
-    let needs_escape = |character: char| character == '`' || is_hidden(character);
     // zsh expands a word that starts with an equals sign.
     if !text.is_empty() && !text.starts_with('=') && text.chars().all(is_plain) {
         return text.to_owned();
@@ -29,6 +36,27 @@ pub fn shell_word(text: &str) -> String {
         }
     }
     word + "'"
+}
+
+fn powershell_word(text: &str) -> String {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_:./".contains(character);
+    if !text.is_empty() && !text.starts_with('-') && text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    // PowerShell also ends a string at a typographic quote.
+    if !text.contains(|character| needs_escape(character) || matches!(character, '\u{2018}'..='\u{201B}')) {
+        return format!("'{}'", text.replace('\'', "''"));
+    }
+
+    let mut word = String::from('"');
+    for unit in text.encode_utf16() {
+        if let Some(character) = char::from_u32(unit.into()).filter(|character| is_plain(*character)) {
+            word.push(character);
+        } else {
+            let _ = write!(word, "$([char]{unit})");
+        }
+    }
+    word + "\""
 }
 
 /// Formats an option such as `--consumer` with its value, which may start with a dash.
@@ -85,6 +113,21 @@ mod tests {
             ("`a'\n1", r"$'\140a\047\0121'"),
         ] {
             assert_eq!(shell_word(text), word);
+        }
+    }
+
+    #[test]
+    fn powershell_reads_each_value_as_one_literal_word() {
+        for (text, word) in [
+            ("outbox:e-42", "outbox:e-42"),
+            ("@a,b", "'@a,b'"),
+            ("-a.b", "'-a.b'"),
+            (r"C:\shop", r"'C:\shop'"),
+            ("it's $HOME", "'it''s $HOME'"),
+            ("a\u{2019};b", r#""a$([char]8217)$([char]59)b""#),
+            ("`a\n", r#""$([char]96)a$([char]10)""#),
+        ] {
+            assert_eq!(powershell_word(text), word);
         }
     }
 

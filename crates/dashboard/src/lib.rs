@@ -306,7 +306,11 @@ impl Dashboard {
 
 /// Returns `host[pid]`, which is all that distinguishes processes with the same config.
 fn process_name() -> String {
-    format!("{}[{}]", rustix::system::uname().nodename().to_string_lossy(), std::process::id())
+    #[cfg(unix)]
+    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    #[cfg(windows)]
+    let host = std::env::var("COMPUTERNAME").unwrap_or_default();
+    format!("{host}[{}]", std::process::id())
 }
 
 /// Returns the config's name for the database of an outbox.

@@ -60,7 +60,7 @@ mod sorted;
 mod superseded;
 mod walk;
 
-use folder::{Folder, Work};
+use folder::{Folder, WorkFolder};
 use outcome::Unverified;
 pub use outcome::{Checked, Discrepancy, Kind, Outcome, Place};
 use records::Recipient;
@@ -169,7 +169,7 @@ impl<'r> Reconciler<'r> {
             &self.options.checks,
             self.options.grace,
         );
-        let work = Work::take(self.config)?;
+        let work = WorkFolder::take(self.config)?;
         let folder = if self.options.continues { work.resume(&plan)? } else { work.begin(&plan)? };
 
         let mut all = Vec::new();

@@ -27,9 +27,7 @@ mod source;
 mod statuses;
 mod table;
 
-use std::fs::Permissions;
 use std::io::Write;
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
@@ -40,6 +38,7 @@ use serde_json::json;
 
 use crate::command::preview::messages::{self, Preview};
 use crate::command::{doctor, usage};
+use crate::platform;
 pub use arguments::Arguments;
 use broker::Destination;
 use draft::{Draft, Usage, folder};
@@ -224,6 +223,7 @@ fn report(
              Then stop the poller, and run: consign migrate && consign doctor && consign run"
         }
     };
+    let steps = steps.replace(" && ", platform::COMMAND_SEPARATOR);
     let config = if file == Path::new("consign.toml") { "" } else { ", with the same --config" };
     output::print(format!("Next{config}: {steps}\n"))?;
     Ok(exit)
@@ -258,8 +258,7 @@ fn stem(file: &Path) -> String {
 
 /// Renames a complete file into place, so that a crash leaves either the old config or the new one.
 fn write(file: &Path, text: &str, replace: bool) -> std::io::Result<()> {
-    let mut new =
-        tempfile::Builder::new().permissions(Permissions::from_mode(0o666)).tempfile_in(folder(file))?;
+    let mut new = platform::ordinary_temp_file(folder(file))?;
     new.write_all(text.as_bytes())?;
     new.as_file().sync_all()?;
     if replace { new.persist(file) } else { new.persist_noclobber(file) }?;

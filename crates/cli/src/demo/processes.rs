@@ -1,7 +1,6 @@
 //! Starts, kills and restarts the demo's relay and consumer processes.
 
 use std::fs::File;
-use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
@@ -12,15 +11,15 @@ use tokio::process::{Child, Command};
 
 use super::orders::Rng;
 use super::world::World;
-use crate::signals;
+use crate::{platform, signals};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ProcessKind {
     Relay,
     Consumer,
 }
 
-impl Kind {
+impl ProcessKind {
     fn command(self) -> &'static str {
         match self {
             Self::Relay => "relay",
@@ -55,26 +54,27 @@ impl KillPlan {
         Self { relays: fractions(&mut rng), consumers: fractions(&mut rng), rng }
     }
 
-    fn remaining(&mut self, kind: Kind) -> &mut Vec<f64> {
+    fn remaining(&mut self, kind: ProcessKind) -> &mut Vec<f64> {
         match kind {
-            Kind::Relay => &mut self.relays,
-            Kind::Consumer => &mut self.consumers,
+            ProcessKind::Relay => &mut self.relays,
+            ProcessKind::Consumer => &mut self.consumers,
         }
     }
 
     /// Returns whether a kill is due when `fraction` of the work is done.
-    pub fn is_kill_due(&mut self, kind: Kind, fraction: f64) -> bool {
+    pub fn is_kill_due(&mut self, kind: ProcessKind, fraction: f64) -> bool {
         self.remaining(kind).last().is_some_and(|next| fraction >= *next)
     }
 
-    pub fn has_kills_left(&mut self, kind: Kind) -> bool {
+    pub fn has_kills_left(&mut self, kind: ProcessKind) -> bool {
         !self.remaining(kind).is_empty()
     }
 }
 
-struct Running {
-    kind: Kind,
+struct DemoProcess {
+    kind: ProcessKind,
     child: Child,
+    is_kill_sent: bool,
 }
 
 pub struct Processes {
@@ -82,7 +82,7 @@ pub struct Processes {
     program: PathBuf,
     /// Whether the processes report their metrics to the dashboard.
     reporting: bool,
-    running: Vec<Running>,
+    running: Vec<DemoProcess>,
     relay_kills: u32,
     consumer_kills: u32,
 }
@@ -91,43 +91,48 @@ impl Processes {
     pub fn start(world: &World, reporting: bool) -> anyhow::Result<Self> {
         let program = std::env::current_exe().context("cannot find this program's own path")?;
         let mut all = Self { program, reporting, running: Vec::new(), relay_kills: 0, consumer_kills: 0 };
-        for kind in [Kind::Relay, Kind::Consumer].repeat(PROCESSES_PER_KIND) {
-            all.running.push(Running { kind, child: all.spawn(kind, world)? });
+        for kind in [ProcessKind::Relay, ProcessKind::Consumer].repeat(PROCESSES_PER_KIND) {
+            all.running.push(all.spawn(kind, world)?);
         }
         Ok(all)
     }
 
-    pub fn kills(&self, kind: Kind) -> u32 {
+    pub fn kills(&self, kind: ProcessKind) -> u32 {
         match kind {
-            Kind::Relay => self.relay_kills,
-            Kind::Consumer => self.consumer_kills,
+            ProcessKind::Relay => self.relay_kills,
+            ProcessKind::Consumer => self.consumer_kills,
         }
     }
 
-    /// Kills a random process of this kind with SIGKILL and starts a replacement.
-    pub async fn kill(&mut self, kind: Kind, plan: &mut KillPlan, world: &World) -> anyhow::Result<()> {
+    /// Kills a random process of this kind and starts a replacement.
+    pub async fn kill(
+        &mut self,
+        kind: ProcessKind,
+        plan: &mut KillPlan,
+        world: &World,
+    ) -> anyhow::Result<()> {
         plan.remaining(kind).pop();
         let of_kind: Vec<usize> =
             (0..self.running.len()).filter(|index| self.running[*index].kind == kind).collect();
         let chosen = of_kind[plan.rng.index(of_kind.len())];
         self.running[chosen].child.kill().await.context("cannot kill a child process")?;
+        self.running[chosen].is_kill_sent = true;
         self.replace_killed(world)
     }
 
-    /// Replaces the processes that the demo or its user killed with SIGKILL. Any other exit is an error.
+    /// Replaces the processes that the demo or its user killed. Any other exit is an error.
     pub fn replace_killed(&mut self, world: &World) -> anyhow::Result<()> {
-        const SIGKILL: i32 = 9;
         for index in 0..self.running.len() {
             let kind = self.running[index].kind;
             let Some(status) = self.running[index].child.try_wait()? else { continue };
-            if status.signal() != Some(SIGKILL) {
+            if !platform::was_killed(status, self.running[index].is_kill_sent) {
                 bail!("consign {} exited unexpectedly: {status}\n{}", kind.command(), world.log_tail());
             }
             match kind {
-                Kind::Relay => self.relay_kills += 1,
-                Kind::Consumer => self.consumer_kills += 1,
+                ProcessKind::Relay => self.relay_kills += 1,
+                ProcessKind::Consumer => self.consumer_kills += 1,
             }
-            self.running[index].child = self.spawn(kind, world)?;
+            self.running[index] = self.spawn(kind, world)?;
         }
         Ok(())
     }
@@ -153,24 +158,26 @@ impl Processes {
         }
     }
 
-    fn spawn(&self, kind: Kind, world: &World) -> anyhow::Result<Child> {
+    fn spawn(&self, kind: ProcessKind, world: &World) -> anyhow::Result<DemoProcess> {
         let mut command = Command::new(&self.program);
         command.arg(kind.command()).arg("--config").arg(world.config());
         // The user's variables must not redirect the demo to a real database.
         for name in Environment::of_process().variables.keys().filter(|name| name.starts_with("CONSIGN__")) {
             command.env_remove(name);
         }
-        command
+        // Ctrl-C reaches only the demo, which needs the processes until the backlog is empty.
+        platform::detach_from_terminal(&mut command);
+
+        let child = command
             .envs(self.reporting.then_some(("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0")))
             // The pipe closes however the demo ends, even with SIGKILL, so no process outlives the demo.
             .env(signals::STOP_WITH_STDIN, "1")
             .stdin(Stdio::piped())
-            // Ctrl-C reaches only the demo, which needs the processes until the backlog is empty.
-            .process_group(0)
             .stdout(Stdio::null())
             .stderr(File::options().create(true).append(true).open(world.log())?)
             .kill_on_drop(true)
             .spawn()
-            .with_context(|| format!("cannot start consign {}", kind.command()))
+            .with_context(|| format!("cannot start consign {}", kind.command()))?;
+        Ok(DemoProcess { kind, child, is_kill_sent: false })
     }
 }

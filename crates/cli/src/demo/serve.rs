@@ -7,16 +7,15 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use consign::shutdown::{Shutdown, shutdown};
 use consign_config::{Config, Environment, LISTEN};
-use consign_core::internal::shell_word;
 use consign_operations::output;
 use tokio::net::TcpListener;
 use tokio::time::{sleep, timeout};
 
 use super::orders::{OrderService, Purchases};
-use super::processes::{KillPlan, Kind, Processes};
+use super::processes::{KillPlan, ProcessKind, Processes};
 use super::world::World;
 use super::{Arguments, DRAIN_TIMEOUT};
-use crate::{command, signals};
+use crate::{command, platform, signals};
 
 const EVENT_INTERVAL: Duration = Duration::from_millis(200);
 /// After this many events, the demo kills a process and purges old orders.
@@ -56,12 +55,12 @@ pub async fn run(
     let variables = [("CONSIGN__DASHBOARD__LISTEN".into(), address.to_string())].into();
     let config = Arc::new(Config::load(&path, &Environment { variables })?);
 
-    let quoted = shell_word(&path.to_string_lossy());
+    let export = platform::export_command("CONSIGN_CONFIG", &path);
     let introduction = format!(
         "The demo is running. It produces five events a second, and kills a process every 30 seconds.\n\
          Some events are duplicates or conflicts, some are retried, and a few become dead letters.\n\n\
          Dashboard: http://{address}/\n\n\
-         Try these commands in another terminal:\n  export CONSIGN_CONFIG={quoted}\n  consign status\n  \
+         Try these commands in another terminal:\n  {export}\n  consign status\n  \
          consign dead list\n  consign trace order:1:paid\n\n\
          Press Ctrl-C to stop the demo and check that no event was lost.\n\n"
     );
@@ -106,7 +105,9 @@ async fn produce(
         }
         if purchases.produced().is_multiple_of(ROUND_EVENTS) {
             let is_even = purchases.produced().is_multiple_of(2 * ROUND_EVENTS);
-            processes.kill(if is_even { Kind::Consumer } else { Kind::Relay }, &mut plan, world).await?;
+            processes
+                .kill(if is_even { ProcessKind::Consumer } else { ProcessKind::Relay }, &mut plan, world)
+                .await?;
             purge(world, arguments.events).await?;
         }
     }

@@ -8,6 +8,8 @@ use consign_config::{At, Config, Environment, parts};
 use sqlx::SqlitePool;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous};
 
+use crate::platform;
+
 /// Number of accounts that collect points.
 pub const USERS: u64 = 50;
 /// How long the demo waits for a database that a stalled process has locked.
@@ -56,7 +58,7 @@ impl World {
                 "--dir {} is not empty: choose a new folder",
                 folder.display()
             );
-            (folder.canonicalize()?, None)
+            (platform::absolute_path(folder)?, None)
         } else {
             let temporary = tempfile::Builder::new().prefix("consign-demo-").tempdir()?;
             (temporary.path().to_path_buf(), Some(temporary))

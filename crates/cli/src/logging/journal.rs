@@ -5,14 +5,6 @@ use std::io::{self, Write};
 use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 
-/// Returns whether stderr goes to the journal. A child process with a redirected stderr inherits the variable too, so
-/// its device and inode must match (systemd.exec(5), `$JOURNAL_STREAM`).
-pub fn receives_stderr() -> bool {
-    let Ok(stream) = std::env::var("JOURNAL_STREAM") else { return false };
-    rustix::fs::fstat(io::stderr())
-        .is_ok_and(|stderr| stream == format!("{}:{}", stderr.st_dev, stderr.st_ino))
-}
-
 pub struct Journal;
 
 impl MakeWriter<'_> for Journal {

@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The changes that a process has accepted, or its reason for keeping the old config.
-pub type Verdict = Result<String, Rejected>;
+pub type ReloadVerdict = Result<String, Rejected>;
 
 #[derive(Debug)]
 pub struct Rejected {
@@ -38,7 +38,7 @@ impl fmt::Display for Rejected {
 impl std::error::Error for Rejected {}
 
 /// Asks the process that listens on `path` to reload. Fails if no verdict arrives.
-pub async fn request_reload(path: &Path) -> anyhow::Result<Verdict> {
+pub async fn request_reload(path: &Path) -> anyhow::Result<ReloadVerdict> {
     let shown = path.display();
     let mut stream = UnixStream::connect(path).await.with_context(|| {
         format!(
@@ -62,12 +62,12 @@ pub async fn request_reload(path: &Path) -> anyhow::Result<Verdict> {
 }
 
 /// The socket of a running process. Dropping it removes its file.
-pub struct Listener {
+pub struct ReloadListener {
     socket: UnixListener,
     path: PathBuf,
 }
 
-impl Listener {
+impl ReloadListener {
     /// Listens on the path in [`VARIABLE`], if that is set.
     pub fn from_environment() -> anyhow::Result<Option<Self>> {
         let Some(path) = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()) else { return Ok(None) };
@@ -89,10 +89,10 @@ impl Listener {
     }
 
     /// Waits for the next client. Cancelling the call loses none.
-    pub async fn accept(&self) -> Client {
+    pub async fn accept(&self) -> ReloadClient {
         loop {
             match self.socket.accept().await {
-                Ok((stream, _)) => return Client(stream),
+                Ok((stream, _)) => return ReloadClient(stream),
                 Err(error) => tracing::warn!(%error, "cannot accept a reload request; trying again"),
             }
             sleep(ACCEPT_RETRY_DELAY).await;
@@ -100,7 +100,7 @@ impl Listener {
     }
 }
 
-impl Drop for Listener {
+impl Drop for ReloadListener {
     fn drop(&mut self) {
         let _ = fs::remove_file(&self.path);
     }
@@ -113,9 +113,9 @@ fn is_stale(path: &Path) -> bool {
             .is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
 }
 
-pub struct Client(UnixStream);
+pub struct ReloadClient(UnixStream);
 
-impl Client {
+impl ReloadClient {
     /// Reads the request. Another process that only checks whether the socket is stale sends none.
     pub async fn requests_reload(&mut self) -> bool {
         let mut request = [0_u8; REQUEST.len()];
@@ -123,7 +123,7 @@ impl Client {
         matches!(read, Ok(Ok(_))) && request.as_slice() == REQUEST
     }
 
-    pub async fn answer(mut self, verdict: &Verdict) {
+    pub async fn answer(mut self, verdict: &ReloadVerdict) {
         let answer = match verdict {
             Ok(changes) => format!("accepted\n{changes}"),
             Err(Rejected { reason }) => format!("rejected\n{reason}"),

@@ -71,7 +71,5 @@ fn check_region(checker: &mut Checker<'_>, key: &str, region: &str) {
 
 #[cfg(not(feature = "aws"))]
 fn check_region(checker: &mut Checker<'_>, key: &str, _: &str) {
-    let text = "this build of consign does not support IAM logins: install a release package, or build it with \
-                `cargo install --locked --path crates/cli --features aws`";
-    checker.reject(key, text);
+    checker.reject(key, crate::broker::explain_missing_feature("IAM logins", "aws"));
 }

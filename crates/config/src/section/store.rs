@@ -97,6 +97,10 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
 pub fn sqlite_file(checker: &mut Checker<'_>, key: &str, path: &str) -> Option<Database> {
     let path = checker.expanded(key, path)?;
     let path = path.expose();
+    if let Some(path) = path_on_drive(path).filter(|_| cfg!(windows)) {
+        return Some(Database::Sqlite { path: path.into() });
+    }
+
     if let Some(relative) = checker.sqlalchemy_file(path) {
         let text =
             format!("the URL names /{relative}, but SQLAlchemy would open the existing file ./{relative}");
@@ -110,6 +114,13 @@ pub fn sqlite_file(checker: &mut Checker<'_>, key: &str, path: &str) -> Option<D
         return None;
     }
     Some(Database::Sqlite { path: checker.path(path) })
+}
+
+/// Recognises an absolute Windows path without options, as in `sqlite:C:\shop.db` or `sqlite:///C:/shop.db`.
+fn path_on_drive(path: &str) -> Option<&str> {
+    let path = path.trim_start_matches('/');
+    let rest = path.strip_prefix(|drive: char| drive.is_ascii_alphabetic())?.strip_prefix(':')?;
+    (rest.starts_with(['/', '\\']) && !rest.contains([':', '?'])).then_some(path)
 }
 
 /// Validates the server URL and time zone of `section`.
@@ -199,6 +210,20 @@ pub fn columns(checker: &mut Checker<'_>, key: &str, columns: &BTreeMap<String, 
                 &key,
                 format!("{name:?} is also the name of the {other} column: column names must be distinct"),
             );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::path_on_drive;
+
+    #[test]
+    fn a_windows_path_has_a_drive_and_no_options() {
+        assert_eq!(path_on_drive(r"C:\shop.db"), Some(r"C:\shop.db"));
+        assert_eq!(path_on_drive("///c:/shop.db"), Some("c:/shop.db"));
+        for other in [":memory:", "C:shop.db", "C:/shop.db?mode=memory", "file:/shop.db", "/shop.db"] {
+            assert_eq!(path_on_drive(other), None, "{other}");
         }
     }
 }

@@ -3,21 +3,19 @@
 //! Files are written atomically, so `--continue` can resume a run wherever it was killed. A lock on the
 //! folder keeps two runs apart.
 
-use std::fs::{self, DirBuilder, File, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use consign_config::Config;
 use consign_config::internal::Location;
-use rustix::process::geteuid;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// The locked work folder of one user and one database.
-pub struct Work {
+pub struct WorkFolder {
     folder: Folder,
     _lock: File,
 }
@@ -27,19 +25,19 @@ pub struct Work {
 pub struct Folder(pub PathBuf);
 
 /// A file that is written under a temporary name and renamed when it is complete.
-pub struct Draft {
+pub struct DraftFile {
     out: BufWriter<File>,
     path: PathBuf,
 }
 
 /// A reader for a file with one JSON value per line.
-pub struct Lines {
+pub struct LineReader {
     from: BufReader<File>,
     line: String,
 }
 
-impl Work {
-    /// Creates and locks the folder. Keys are business data, so only the owner may read it.
+impl WorkFolder {
+    /// Creates and locks the folder.
     pub fn take(config: &Config) -> anyhow::Result<Self> {
         let database = match Location::of(&config.store.database) {
             Location::File { path } => digest(&fs::canonicalize(path).ok()),
@@ -47,29 +45,15 @@ impl Work {
             Location::Server { url, .. } if url.is_postgres() => digest(&(url.to_string(), &url.query)),
             Location::Server { url, .. } => digest(&url.to_string()),
         };
-        let parent = config.reconcile.work_folder.clone();
-        let user = geteuid().as_raw();
-        let path = parent
-            .unwrap_or_else(std::env::temp_dir)
-            .join(format!("consign-reconcile-{user}-{database:016x}"));
+        let parent = config.reconcile.work_folder.clone().unwrap_or_else(std::env::temp_dir);
 
-        let unusable =
-            || format!("cannot work in {}: set another work_folder in [reconcile]", path.display());
-        DirBuilder::new().recursive(true).mode(0o700).create(&path).with_context(unusable)?;
-        let metadata = fs::symlink_metadata(&path)?;
-        ensure!(
-            metadata.is_dir() && metadata.uid() == user,
-            "{}, because this one belongs to another user",
-            unusable()
-        );
-
-        let lock = File::open(&path).with_context(unusable)?;
+        let (path, lock) = create_work_folder(&parent, database)?;
         match lock.try_lock() {
             Ok(()) => Ok(Self { folder: Folder(path), _lock: lock }),
             Err(TryLockError::WouldBlock) => {
                 bail!("another run is using {}: wait for it to finish", path.display())
             }
-            Err(TryLockError::Error(error)) => Err(error).with_context(unusable),
+            Err(TryLockError::Error(error)) => Err(error).with_context(|| unusable(&path)),
         }
     }
 
@@ -93,6 +77,41 @@ impl Work {
         );
         Ok(run)
     }
+}
+
+/// Returns the folder and the handle to lock. Keys are business data, so only the owner may read the folder.
+#[cfg(unix)]
+fn create_work_folder(parent: &Path, database: u64) -> anyhow::Result<(PathBuf, File)> {
+    use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+
+    let user = rustix::process::geteuid().as_raw();
+    let path = parent.join(format!("consign-reconcile-{user}-{database:016x}"));
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(&path).with_context(|| unusable(&path))?;
+
+    let metadata = fs::symlink_metadata(&path)?;
+    ensure!(
+        metadata.is_dir() && metadata.uid() == user,
+        "{}, because this one belongs to another user",
+        unusable(&path)
+    );
+    let lock = File::open(&path).with_context(|| unusable(&path))?;
+    Ok((path, lock))
+}
+
+/// Returns the folder and a file to lock, because Windows cannot lock a directory. The folder inherits the access list
+/// of `parent`, which by default is the user's own temporary directory.
+#[cfg(windows)]
+fn create_work_folder(parent: &Path, database: u64) -> anyhow::Result<(PathBuf, File)> {
+    let path = parent.join(format!("consign-reconcile-{database:016x}"));
+    fs::create_dir_all(&path).with_context(|| unusable(&path))?;
+
+    let lock = File::options().write(true).create(true).truncate(false).open(path.join("lock"));
+    let lock = lock.with_context(|| unusable(&path))?;
+    Ok((path, lock))
+}
+
+fn unusable(folder: &Path) -> String {
+    format!("cannot work in {}: set another work_folder in [reconcile]", folder.display())
 }
 
 fn digest(value: &impl Hash) -> u64 {
@@ -119,14 +138,14 @@ impl Folder {
         fs::remove_dir_all(renamed)
     }
 
-    /// Starts writing the file `name`, which appears only after [`Draft::finish`].
-    pub fn draft(&self, name: &str) -> io::Result<Draft> {
+    /// Starts writing the file `name`, which appears only after [`DraftFile::finish`].
+    pub fn draft(&self, name: &str) -> io::Result<DraftFile> {
         let path = self.0.join(name);
-        Ok(Draft { out: BufWriter::new(File::create(path.with_extension("draft"))?), path })
+        Ok(DraftFile { out: BufWriter::new(File::create(path.with_extension("draft"))?), path })
     }
 
-    pub fn lines(&self, name: &str) -> io::Result<Lines> {
-        Ok(Lines { from: BufReader::new(File::open(self.0.join(name))?), line: String::new() })
+    pub fn lines(&self, name: &str) -> io::Result<LineReader> {
+        Ok(LineReader { from: BufReader::new(File::open(self.0.join(name))?), line: String::new() })
     }
 
     pub fn write(&self, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
@@ -144,7 +163,7 @@ impl Folder {
     }
 }
 
-impl Draft {
+impl DraftFile {
     pub fn add(&mut self, value: &impl Serialize) -> anyhow::Result<()> {
         let written = serde_json::to_writer(&mut self.out, value).map_err(io::Error::from);
         written.and_then(|()| self.out.write_all(b"\n")).with_context(|| self.unwritable())
@@ -164,7 +183,7 @@ impl Draft {
     }
 }
 
-impl Lines {
+impl LineReader {
     pub fn next<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
         self.line.clear();
         if self.from.read_line(&mut self.line)? == 0 {

@@ -14,7 +14,7 @@ use consign_store::walk::Cell;
 use serde::{Deserialize, Serialize};
 use tokio::task::coop::consume_budget;
 
-use super::folder::{Draft, Folder, Lines};
+use super::folder::{DraftFile, Folder, LineReader};
 use super::outcome::Origin;
 
 /// Maximum number of open pieces per side, well below the default limit of 1,024 open files.
@@ -61,7 +61,7 @@ impl KeyEntry {
     }
 
     /// Writes the entry as a JSON array, which is half as long as an object.
-    fn write(&self, draft: &mut Draft) -> anyhow::Result<()> {
+    fn write(&self, draft: &mut DraftFile) -> anyhow::Result<()> {
         draft.add(&(&self.key, &self.parts, &self.value, self.weight, &self.origin))
     }
 }
@@ -86,7 +86,7 @@ pub async fn join(folder: &Folder, pieces: Range<u32>, into: u32) -> anyhow::Res
 
 /// A reader that merges several pieces in key order.
 pub struct Sorted {
-    pieces: Vec<Lines>,
+    pieces: Vec<LineReader>,
     /// The next entry of each piece.
     heads: BinaryHeap<Reverse<(KeyEntry, usize)>>,
 }

@@ -16,6 +16,7 @@ use consign_core::time::RandomSource;
 use super::arguments::Arguments;
 use super::draft::{Draft, Usage};
 use super::mode;
+use crate::platform;
 
 const KEY_FILE: &str = "webhook.key";
 
@@ -76,7 +77,7 @@ pub fn add_signing_key(draft: &mut Draft, folder: &Path) -> anyhow::Result<()> {
 
 /// Creates the file, readable only by its owner. Returns false if it exists.
 fn write_key(file: &Path, folder: &Path) -> std::io::Result<bool> {
-    let mut new = tempfile::NamedTempFile::new_in(folder)?;
+    let mut new = platform::private_temp_file(folder)?;
     writeln!(new, "whsec_{}", STANDARD.encode([SystemDraw.bits(), SystemDraw.bits()].concat()))?;
     new.as_file().sync_all()?;
     match new.persist_noclobber(file) {
