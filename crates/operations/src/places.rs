@@ -142,41 +142,7 @@ impl Places {
                 });
             }
 
-            receivers.push(async move {
-                let inbox = match store {
-                    Some(store) => store.inbox(config).map_err(|error| failure(&error)),
-                    None => query_within(timeout, parts::inbox_to_look(config)).await,
-                };
-                let other_inboxes = open_other_inboxes(config, timeout).await;
-                // An external consumer or a push handler writes its own markers, possibly in another database.
-                let inbox_of_program = |consumer: &str| {
-                    marker_database(config, consumer).map_or(&inbox, |name| &other_inboxes[name]).clone()
-                };
-
-                let receivers = config.consumers.iter().map(|consumer| Receiver {
-                    name: name(neighbour, consumer.consumer.name()),
-                    config: Arc::clone(config),
-                    consumer: consumer.clone(),
-                    inbox: if consumer.is_external() {
-                        inbox_of_program(consumer.consumer.name())
-                    } else {
-                        inbox.clone()
-                    },
-                });
-
-                let of_queues = config.push_consumers().map(|consumer| (consumer.consumer.name(), false));
-                let pushing =
-                    of_queues.chain(config.direct_consumers().map(|(consumer, _)| (consumer, true)));
-                let handlers = pushing.map(|(consumer, is_direct)| HandlerInbox {
-                    name: name(neighbour, consumer),
-                    consumer: consumer.to_owned(),
-                    marker_name: format!("{consumer}:pushed"),
-                    config: Arc::clone(config),
-                    is_direct,
-                    inbox: inbox_of_program(consumer),
-                });
-                (receivers.collect::<Vec<_>>(), handlers.collect::<Vec<_>>())
-            });
+            receivers.push(open_receivers(neighbour, config, store, timeout));
         }
 
         let (senders, receivers) = tokio::join!(join_all(senders), join_all(receivers));
@@ -216,6 +182,47 @@ impl Places {
             && self.handlers.iter().all(|handler| handler.inbox.is_ok())
             && self.neighbours.values().all(Result::is_ok)
     }
+}
+
+/// Opens the inboxes of one service's consumers and push handlers.
+async fn open_receivers(
+    neighbour: Option<&String>,
+    config: &Arc<Config>,
+    store: Option<&parts::Store>,
+    timeout: Duration,
+) -> (Vec<Receiver>, Vec<HandlerInbox>) {
+    let inbox = match store {
+        Some(store) => store.inbox(config).map_err(|error| failure(&error)),
+        None => query_within(timeout, parts::inbox_to_look(config)).await,
+    };
+    let other_inboxes = open_other_inboxes(config, timeout).await;
+    // An external consumer or a push handler writes its own markers, possibly in another database.
+    let inbox_of_program = |consumer: &str| {
+        marker_database(config, consumer).map_or(&inbox, |name| &other_inboxes[name]).clone()
+    };
+
+    let receivers = config.consumers.iter().map(|consumer| Receiver {
+        name: name(neighbour, consumer.consumer.name()),
+        config: Arc::clone(config),
+        consumer: consumer.clone(),
+        inbox: if consumer.is_external() {
+            inbox_of_program(consumer.consumer.name())
+        } else {
+            inbox.clone()
+        },
+    });
+
+    let of_queues = config.push_consumers().map(|consumer| (consumer.consumer.name(), false));
+    let pushing = of_queues.chain(config.direct_consumers().map(|(consumer, _)| (consumer, true)));
+    let handlers = pushing.map(|(consumer, is_direct)| HandlerInbox {
+        name: name(neighbour, consumer),
+        consumer: consumer.to_owned(),
+        marker_name: format!("{consumer}:pushed"),
+        config: Arc::clone(config),
+        is_direct,
+        inbox: inbox_of_program(consumer),
+    });
+    (receivers.collect(), handlers.collect())
 }
 
 /// Returns the `[database.NAME]` in which the service behind a consumer writes markers, if `applied` names one.

@@ -155,23 +155,7 @@ impl Tracer<'_> {
 
         // An HTTP call has no queue and no consumers, so the trace ends with its result.
         if config.providers().any(|(name, _)| name.as_str() == destination) {
-            // A result that an earlier event left under the same id proves nothing about an unsent event.
-            let records = if traced.status == "SENT" {
-                query(store.effects(std::slice::from_ref(&event.id))).await
-            } else {
-                query(store.effects_of(event)).await
-            };
-            provider::report(
-                &mut lines,
-                sender,
-                (event_id, destination),
-                Some(&traced.status),
-                &records,
-                self.contents,
-            );
-            if let Some(result) = records.iter().find_map(|records| records.done(event_id)) {
-                push::report_direct(&mut lines, self.places, sender, result, found.age()).await;
-            }
+            self.report_call(&mut lines, found, event, destination).await;
             return;
         }
 
@@ -220,6 +204,36 @@ impl Tracer<'_> {
         // A consumer with `push_to` stores the message as a new event, which has a path of its own.
         for id in pushed.iter().flatten() {
             by_id::trace_push(self, report, id).await;
+        }
+    }
+
+    /// Reports the result of an event that is an HTTP call, and for a direct push also its handler's record.
+    async fn report_call(
+        self,
+        lines: &mut TraceLines<'_>,
+        found: &LocatedEvent<'_>,
+        event: &Event,
+        destination: &str,
+    ) {
+        let LocatedEvent { sender, store, traced, .. } = found;
+        let event_id = traced.event_id.as_str();
+        // A result that an earlier event left under the same id proves nothing about an unsent event.
+        let records = if traced.status == "SENT" {
+            query(store.effects(std::slice::from_ref(&event.id))).await
+        } else {
+            query(store.effects_of(event)).await
+        };
+
+        provider::report(
+            lines,
+            sender,
+            (event_id, destination),
+            Some(&traced.status),
+            &records,
+            self.contents,
+        );
+        if let Some(result) = records.iter().find_map(|records| records.done(event_id)) {
+            push::report_direct(lines, self.places, sender, result, found.age()).await;
         }
     }
 

@@ -149,7 +149,16 @@ async fn segments(
         return Ok(vec![Segment::Rows(Box::new(table), Box::new(to_entry))]);
     }
 
-    // The side reads events, possibly from several outboxes.
+    event_segments(run, label, side, window)
+}
+
+/// Returns the scans of a side that reads events, one for each outbox.
+fn event_segments(
+    run: &Reconciler<'_>,
+    label: &'static str,
+    side: &Side,
+    window: AgeWindow,
+) -> anyhow::Result<Vec<Segment>> {
     let mut segments = Vec::new();
     for (outbox_index, sender) in outboxes_of(run, side) {
         let side = side.clone();

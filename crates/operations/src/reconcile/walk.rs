@@ -108,11 +108,12 @@ impl Reconciler<'_> {
             bytes += page.kept.iter().map(KeyEntry::bytes).sum::<usize>();
             entries.extend(page.kept);
             checkpoint.rows += u64::from(page.rows);
-            (checkpoint.segment, checkpoint.behind) = if is_last {
-                (checkpoint.segment + 1, Position::new())
+            if is_last {
+                checkpoint.segment += 1;
+                checkpoint.behind = Position::new();
             } else {
-                (checkpoint.segment, page.end)
-            };
+                checkpoint.behind = page.end;
+            }
 
             // Write a piece, and only then the checkpoint that includes it.
             if is_last || bytes >= piece_bytes {

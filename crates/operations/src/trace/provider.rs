@@ -6,7 +6,7 @@ use std::fmt::Write;
 use crate::output::shortened;
 use consign_core::effect::{LearntBy, Verdict};
 use consign_core::internal::push_id;
-use consign_store::effect::EffectRecords;
+use consign_store::effect::{EffectRecords, ResultRecord};
 
 use super::Contents;
 use super::report::{Evidence, Handoff, Reason, TraceLines};
@@ -37,53 +37,7 @@ pub fn report(
     };
 
     if let Some(result) = records.results.get(id) {
-        // The routes may have changed since the call.
-        let called = result.destination.as_str();
-        // The destination is a push handler if it belongs to a consumer without a queue (a *direct* consumer), or
-        // if consumers push to it and no route leads there.
-        let consumer = config.direct_consumer(called).map(|it| places::name(sender.neighbour.as_ref(), it));
-        let is_direct = consumer.is_some();
-        // The verdict takes the last fact of each place, so this one must share its place with the handler's record.
-        let here = (Handoff::Effect, consumer.as_deref().unwrap_or(called));
-        let is_handler = is_direct || !config.sole_pushers(called).is_empty();
-
-        let answer = &result.answer;
-        let (evidence, how) = match (answer.verdict, answer.learnt_by) {
-            (Verdict::Rejected, _) if is_direct => (Evidence::Missing, "the handler rejected the push"),
-            // A proxy can answer with 2xx too, so only the handler's marker proves that a push was applied.
-            (Verdict::Confirmed, LearntBy::Answer) if is_handler => {
-                (Evidence::Recorded, "the handler accepted the push")
-            }
-            (Verdict::Rejected, _) => (Evidence::Recorded, "the provider rejected the call"),
-            (Verdict::Confirmed, LearntBy::Answer) => (Evidence::Proved, "the provider confirmed the call"),
-            (Verdict::Confirmed, LearntBy::Lookup) => (Evidence::Proved, "a lookup confirmed the call"),
-            (Verdict::Confirmed, LearntBy::Person) => (Evidence::Recorded, "an operator confirmed the call"),
-        };
-
-        let body = (!answer.body.is_empty())
-            .then(|| shortened(contents.of(&String::from_utf8_lossy(&answer.body)), BODY_SHOWN));
-        let status = answer.status.map(|status| status.to_string());
-        let key = if is_direct { push_id(&sender.outbox.name, &result.key) } else { result.key.clone() };
-        let mut text = format!("{how}: key {key}");
-        for (name, value) in [
-            ("status", &status),
-            ("reference", &answer.reference),
-            ("request", &answer.request_id),
-            ("follow-up", &answer.follow_up),
-            ("body", &body),
-        ] {
-            if let Some(value) = value {
-                let _ = write!(text, ", {name} {value}");
-            }
-        }
-        lines.fact(here, evidence, Some(&result.answered_at), text);
-
-        // A second reference shows that the provider executed the call twice. `doubled` stays set until an operator
-        // resolves that.
-        if result.second_reference.is_some() {
-            let evidence = if result.doubled { Evidence::Missing } else { Evidence::Recorded };
-            lines.fact(here, evidence, None, format!("the call {}", Open::doubled(result).text));
-        }
+        report_result(lines, sender, result, contents);
     }
 
     // A push to a handler that deduplicates is simply retried, so an unknown outcome is not reported as a
@@ -110,5 +64,56 @@ pub fn report(
             None,
             "the call has no result yet, and no request is in doubt",
         ),
+    }
+}
+
+fn report_result(lines: &mut TraceLines<'_>, sender: &Sender, result: &ResultRecord, contents: Contents) {
+    let config = &sender.config;
+    // The routes may have changed since the call.
+    let called = result.destination.as_str();
+    // The destination is a push handler if it belongs to a consumer without a queue (a *direct* consumer), or
+    // if consumers push to it and no route leads there.
+    let consumer = config.direct_consumer(called).map(|it| places::name(sender.neighbour.as_ref(), it));
+    let is_direct = consumer.is_some();
+    // The verdict takes the last fact of each place, so this one must share its place with the handler's record.
+    let here = (Handoff::Effect, consumer.as_deref().unwrap_or(called));
+    let is_handler = is_direct || !config.sole_pushers(called).is_empty();
+
+    let answer = &result.answer;
+    let (evidence, how) = match (answer.verdict, answer.learnt_by) {
+        (Verdict::Rejected, _) if is_direct => (Evidence::Missing, "the handler rejected the push"),
+        // A proxy can answer with 2xx too, so only the handler's marker proves that a push was applied.
+        (Verdict::Confirmed, LearntBy::Answer) if is_handler => {
+            (Evidence::Recorded, "the handler accepted the push")
+        }
+        (Verdict::Rejected, _) => (Evidence::Recorded, "the provider rejected the call"),
+        (Verdict::Confirmed, LearntBy::Answer) => (Evidence::Proved, "the provider confirmed the call"),
+        (Verdict::Confirmed, LearntBy::Lookup) => (Evidence::Proved, "a lookup confirmed the call"),
+        (Verdict::Confirmed, LearntBy::Person) => (Evidence::Recorded, "an operator confirmed the call"),
+    };
+
+    let body = (!answer.body.is_empty())
+        .then(|| shortened(contents.of(&String::from_utf8_lossy(&answer.body)), BODY_SHOWN));
+    let status = answer.status.map(|status| status.to_string());
+    let key = if is_direct { push_id(&sender.outbox.name, &result.key) } else { result.key.clone() };
+    let mut text = format!("{how}: key {key}");
+    for (name, value) in [
+        ("status", &status),
+        ("reference", &answer.reference),
+        ("request", &answer.request_id),
+        ("follow-up", &answer.follow_up),
+        ("body", &body),
+    ] {
+        if let Some(value) = value {
+            let _ = write!(text, ", {name} {value}");
+        }
+    }
+    lines.fact(here, evidence, Some(&result.answered_at), text);
+
+    // A second reference shows that the provider executed the call twice. `doubled` stays set until an operator
+    // resolves that.
+    if result.second_reference.is_some() {
+        let evidence = if result.doubled { Evidence::Missing } else { Evidence::Recorded };
+        lines.fact(here, evidence, None, format!("the call {}", Open::doubled(result).text));
     }
 }

@@ -139,7 +139,8 @@ async fn find_changing_columns<'s>(
 
 /// Returns the columns that a trigger assigns in its own row, by `SET NEW.x =` or by updating `table`.
 fn columns_assigned_by(body: &str, table: &str) -> Vec<String> {
-    let (tokens, table) = (tokens(body), tokens(table));
+    let table = tokens(table);
+    let tokens = tokens(body);
     let mut columns = Vec::new();
     for statement in tokens.split(|token| token == ";") {
         let Some(set) = statement.iter().position(|token| token == "set") else { continue };

@@ -140,22 +140,7 @@ impl Prepared {
     ) -> Result<Self, UnitError> {
         let dialect = session.dialect();
         let names = mapping.names();
-        let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, names).await? else {
-            let table = mapping.table();
-            let remedy = match names::dotted_name_findings(session, table).await? {
-                Some(finding) => finding.fix,
-                None => "run `consign migrate`, or correct the table name in the config".into(),
-            };
-            return Err(StoreError::Schema(format!("table {table} does not exist: {remedy}")).into());
-        };
-
-        let lacking = shape.missing(&OUTBOX_REQUIRED);
-        if !lacking.is_empty() {
-            let table = mapping.table();
-            let columns = lacking.join(", ");
-            let remedy = missing_columns_fix(&lacking, catalog::is_view(session, table).await?);
-            return Err(StoreError::Schema(format!("{table} lacks {columns}: {remedy}")).into());
-        }
+        let shape = read_required_shape(session, mapping).await?;
 
         let (ids, warning) =
             ids::read(dialect, mapping, &shape).map_err(|Finding { subject, text, fix, .. }| {
@@ -254,6 +239,29 @@ impl Prepared {
         let column = self.shape.column("last_error")?;
         (!text.is_empty()).then(|| crate::table::diagnostic::fitted(text, column))
     }
+}
+
+/// Reads the table's columns. Fails with advice if the table or a required column is missing.
+async fn read_required_shape(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+) -> Result<TableShape, UnitError> {
+    let table = mapping.table();
+    let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
+        let remedy = match names::dotted_name_findings(session, table).await? {
+            Some(finding) => finding.fix,
+            None => "run `consign migrate`, or correct the table name in the config".into(),
+        };
+        return Err(StoreError::Schema(format!("table {table} does not exist: {remedy}")).into());
+    };
+
+    let lacking = shape.missing(&OUTBOX_REQUIRED);
+    if !lacking.is_empty() {
+        let columns = lacking.join(", ");
+        let remedy = missing_columns_fix(&lacking, catalog::is_view(session, table).await?);
+        return Err(StoreError::Schema(format!("{table} lacks {columns}: {remedy}")).into());
+    }
+    Ok(shape)
 }
 
 /// Returns the template flags for the timestamps that `ON UPDATE` would change; see `outbox_macros.sql`.
