@@ -5,12 +5,10 @@ use std::fmt::Write;
 use clap::Command;
 
 /// The subcommands under each heading. Those that are missing from this build are skipped.
-pub const GROUPS: [(&str, &[&str]); 5] = [
-    (
-        "Run",
-        &["run", "relay", "consume", "dashboard", "reload", "init", "migrate", "adopt", "topology", "purge"],
-    ),
-    ("Inspect", &["status", "doctor", "health", "preview", "trace", "sql", "version"]),
+pub const GROUPS: [(&str, &[&str]); 6] = [
+    ("Set up", &["init", "preview", "migrate", "topology", "adopt"]),
+    ("Run", &["run", "relay", "consume", "dashboard", "reload", "purge"]),
+    ("Inspect", &["status", "doctor", "health", "trace", "sql", "version"]),
     (
         "Repair",
         &["pause", "resume", "retry", "dead", "conflicts", "calls", "reconcile", "replay", "skip", "confirm"],
@@ -63,8 +61,18 @@ mod tests {
         let headings: Vec<&str> = help.lines().filter_map(|line| line.strip_suffix(':')).collect();
         assert_eq!(
             headings,
-            ["Run", "Inspect", "Repair", "Test and measure", "Shell and editor", "Options", "Examples"]
+            [
+                "Set up",
+                "Run",
+                "Inspect",
+                "Repair",
+                "Test and measure",
+                "Shell and editor",
+                "Options",
+                "Examples"
+            ]
         );
+        assert!(help.contains("Set up:\n  init "), "{help}");
         for command in Cli::command().get_subcommands() {
             let listed = help.matches(&format!("\n  {} ", command.get_name())).count();
             assert_eq!(listed, usize::from(!command.is_hide_set()), "{}: {help}", command.get_name());
