@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use consign_operations::output::{self, Exit, Progress};
 
-use audit::Audit;
+use audit::DemoAudit;
 use orders::{OrderService, Purchases};
 use processes::{KillPlan, ProcessKind, Processes};
 use world::World;
@@ -86,7 +86,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     };
     processes.stop_all().await?;
 
-    let audit = Audit::take(&world).await?;
+    let audit = DemoAudit::take(&world).await?;
     // Windows cannot delete the directory while a database is open.
     world.connection().close().await;
     let kills = (processes.kills(ProcessKind::Relay), processes.kills(ProcessKind::Consumer));
@@ -177,7 +177,7 @@ async fn produce_and_kill(
         progress.update(|| {
             let relays = processes.kills(ProcessKind::Relay);
             let consumers = processes.kills(ProcessKind::Consumer);
-            let world::Counts { sent, undelivered, applied, .. } = seen;
+            let world::DemoCounts { sent, undelivered, applied, .. } = seen;
             format!(
                 "produced {made}  sent {sent}  undelivered {undelivered}  applied {applied}  \
                  kills {relays} relay, {consumers} consumer"

@@ -237,11 +237,11 @@ fn report_parse_error(error: &clap::Error) -> Exit {
 }
 
 async fn dispatch(command: Command) -> anyhow::Result<Exit> {
-    use command::run::Role;
+    use command::run::ProcessRole;
     match command {
         Command::Demo(arguments) => demo::run(arguments).await,
         Command::Run(arguments) => command::run::run_both(arguments).await,
-        Command::Relay(arguments) => command::run::run(arguments, Role::Relay).await,
+        Command::Relay(arguments) => command::run::run(arguments, ProcessRole::Relay).await,
         Command::Consume(arguments) => command::consume::run(arguments).await,
         #[cfg(unix)]
         Command::Reload(arguments) => command::reload::run(arguments).await,

@@ -46,13 +46,13 @@ pub fn parse_rate(text: &str) -> Result<Rate, String> {
 }
 
 /// Delays batches to keep to a rate, and watches for a stop signal.
-pub struct Pace {
+pub struct BatchPace {
     rate: Option<Rate>,
     due: Instant,
     stop: Shutdown,
 }
 
-impl Pace {
+impl BatchPace {
     /// Starts watching for Ctrl-C and SIGTERM.
     pub fn new(rate: Option<Rate>) -> anyhow::Result<Self> {
         let (trigger, stop) = shutdown();

@@ -4,7 +4,7 @@
 //!
 //! - `<name>/keys.rs`: `Keys`, the unvalidated keys of its section.
 //! - `<name>.rs`: its validated config, and `read`, which builds that config from the keys.
-//! - `<name>/open.rs`: its implementations of [`BrokerConfig`] and `Preview`, which convert the config to the adapter's
+//! - `<name>/open.rs`: its implementations of [`BrokerConfig`] and `BrokerInternals`, which convert the config to the adapter's
 //!   options. Every request to a broker is made by the adapter, in `consign_broker`.
 
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ use toml::de::DeValue;
 
 use crate::checker::Checker;
 use crate::parsing::shape::{Shape, Shaped};
-use crate::parsing::source::Source;
+use crate::parsing::source::ParsedText;
 use crate::scratch::description::Scratch;
 use crate::section::order::OrderPromise;
 use crate::topology::publish_path::TargetProbe;
@@ -88,7 +88,7 @@ macro_rules! brokers {
                 match self { $($(#[cfg(feature = $feature)])? Self::$variant(_) => Reads::$reads,)* }
             }
 
-            pub(crate) fn previewer(&self) -> &dyn Preview {
+            pub(crate) fn internals(&self) -> &dyn BrokerInternals {
                 match self { $($(#[cfg(feature = $feature)])? Self::$variant(config) => config.as_preview(),)* }
             }
         }
@@ -121,7 +121,7 @@ macro_rules! brokers {
             /// Deserializes a destination's table. Returns `None` if the type is unknown.
             pub fn parse(
                 kind: &str,
-                source: &Source<'_>,
+                source: &ParsedText<'_>,
                 table: Spanned<DeValue<'_>>,
                 problems: &mut Vec<Problem>,
             ) -> Option<Self> {
@@ -438,9 +438,9 @@ pub trait BrokerConfig: Send + Sync + 'static {
     }
 }
 
-/// A destination type's methods that are not public API, unlike [`BrokerConfig`]. Despite the name, they also serve
+/// A destination type's methods that are not public API, unlike [`BrokerConfig`]. They serve previews,
 /// `doctor`, the readiness check and repairs. Other crates call them through [`crate::internal`].
-pub(crate) trait Preview: Sync {
+pub(crate) trait BrokerInternals: Sync {
     /// Builds the message that the relay would publish with this route key, or says why it could not. Does not
     /// connect.
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String>;
@@ -512,17 +512,17 @@ pub(crate) trait Preview: Sync {
 }
 
 /// Lets `brokers!` convert boxed and unboxed configs to trait objects alike, since a method call derefs a `Box`.
-trait Erased: BrokerConfig + Preview + Sized {
+trait Erased: BrokerConfig + BrokerInternals + Sized {
     fn erased(&self) -> &dyn BrokerConfig {
         self
     }
 
-    fn as_preview(&self) -> &dyn Preview {
+    fn as_preview(&self) -> &dyn BrokerInternals {
         self
     }
 }
 
-impl<T: BrokerConfig + Preview> Erased for T {}
+impl<T: BrokerConfig + BrokerInternals> Erased for T {}
 
 /// The future of a [`BrokerConfig`] method, boxed so that the trait can be used as `dyn`.
 pub type Work<'a, T> = Pin<Box<dyn Future<Output = anyhow::Result<T>> + Send + 'a>>;

@@ -18,7 +18,7 @@ use consign_store::mapping::Identifier;
 use crate::Database;
 use crate::connection::secret::Secret;
 use crate::parsing::problem::{Place, Problem, SHOWN_MAX};
-use crate::parsing::source::Source;
+use crate::parsing::source::ParsedText;
 use crate::parsing::text::{self, Limit};
 use crate::url::{ConnectionUrl, InvalidUrl, dialect, whole_placeholder, writes_password};
 
@@ -43,7 +43,7 @@ impl Environment {
 /// One validation pass over a config. Methods return a stand-in value after an error so that the pass can
 /// continue. The resulting config is used only if no error was reported.
 pub struct Checker<'a> {
-    source: &'a Source<'a>,
+    source: &'a ParsedText<'a>,
     pub(crate) environment: &'a Environment,
     directory: &'a Path,
     problems: Vec<Problem>,
@@ -72,7 +72,7 @@ pub enum Owner {
 
 impl<'a> Checker<'a> {
     pub fn new(
-        source: &'a Source<'a>,
+        source: &'a ParsedText<'a>,
         environment: &'a Environment,
         directory: &'a Path,
         owner: Owner,

@@ -115,7 +115,7 @@ pub enum OnConflict {
 }
 
 /// The validated config sections that consumers refer to.
-pub struct Context<'a> {
+pub struct ConsumerContext<'a> {
     /// The destinations that passed validation.
     pub destinations: &'a Destinations,
     /// The names of all destinations, including invalid ones.
@@ -128,7 +128,7 @@ pub struct Context<'a> {
 pub fn consumers(
     checker: &mut Checker<'_>,
     raw: Vec<RawConsumer>,
-    context: &Context<'_>,
+    context: &ConsumerContext<'_>,
 ) -> Vec<ConsumerConfig> {
     let written: Vec<String> = raw.iter().map(|raw| raw.name.clone().unwrap_or_default()).collect();
     let names: Vec<&str> = written.iter().map(String::as_str).collect();
@@ -148,7 +148,7 @@ fn consumer(
     checker: &mut Checker<'_>,
     key: &str,
     mut raw: RawConsumer,
-    context: &Context<'_>,
+    context: &ConsumerContext<'_>,
 ) -> Option<ConsumerConfig> {
     let name = checker.required_name(&format!("{key}.name"), raw.name.take(), "points-award");
     let handling = handling::handling(checker, key, &mut raw, context);
@@ -269,7 +269,7 @@ fn dead_letter(
     checker: &mut Checker<'_>,
     key: &str,
     raw: RawDeadLetter,
-    context: &Context<'_>,
+    context: &ConsumerContext<'_>,
 ) -> Option<Route> {
     let destination_key = format!("{key}.dead_letter.destination");
     let route_key = format!("{key}.dead_letter.key");

@@ -53,7 +53,6 @@ pub use broker::rocketmq::{GroupConfig, RocketMqConfig};
 pub use broker::{At, BrokerConfig, DestinationConfig, NeededSetting, QueueInfo, Reach, Reads};
 pub use checker::Environment;
 pub use consumer::{ConsumerConfig, OnConflict, unhandled_name};
-pub use section::attempts::AttemptConfig;
 // An earlier name, kept so that existing programs compile.
 pub use connection::database::Database;
 pub use connection::secret::Secret;
@@ -67,6 +66,7 @@ pub use parsing::problem::{ConfigError, Place, Problem};
 #[doc(hidden)]
 pub use parsing::reference::reference_tables;
 pub use raw::LISTEN;
+pub use section::attempts::AttemptConfig;
 pub use section::dashboard::{DashboardConfig, Permission, ProxyConfig, PublicUrl, Token};
 pub use section::filter::FilterConfig;
 pub use section::horizon::Horizon;
@@ -79,7 +79,7 @@ pub use written::{Difference, Written};
 
 use checker::{Checker, Owner};
 use parsing::overlay::Override;
-use parsing::source::Source;
+use parsing::source::ParsedText;
 use parsing::text;
 use reconcile::ReconcileConfig;
 
@@ -268,7 +268,7 @@ impl Config {
         directory: &Path,
         environment: &Environment,
     ) -> Result<Self, ConfigError> {
-        let (mut raw, source) = Source::read(file, text, overrides, raw::deserialize)?;
+        let (mut raw, source) = ParsedText::read(file, text, overrides, raw::deserialize)?;
         let mut checker = Checker::new(&source, environment, directory, owner);
         let former_names = consumer::former_name::apply(&mut checker, &mut raw);
         let config = section::check(&mut checker, raw);

@@ -19,7 +19,7 @@ use toml::de::DeValue;
 
 use crate::broker::RawBroker;
 use crate::parsing::problem::Problem;
-use crate::parsing::source::Source;
+use crate::parsing::source::ParsedText;
 
 /// Declares config tables in which every key is optional. A key's default follows its `=`. A key without `=`
 /// defaults to `None`, `false` or an empty collection.
@@ -53,7 +53,7 @@ macro_rules! sections {
             fn shape() -> $crate::parsing::shape::Shape {
                 let declared_in = concat!(module_path!(), "::", stringify!($name));
                 let defaults = Self::default();
-                $crate::parsing::shape::Shape::table(vec![$($crate::parsing::shape::Key {
+                $crate::parsing::shape::Shape::table(vec![$($crate::parsing::shape::DeclaredKey {
                     name: sections!(@name $key $($($serde)*)?),
                     shape: <$type as $crate::parsing::shape::Shaped>::shape(),
                     default: serde_json::to_value(&defaults.$key).expect("defaults are valid JSON"),
@@ -477,7 +477,7 @@ pub fn milliseconds(duration: Duration) -> u64 {
 }
 
 /// Deserializes the whole tree, then each destination according to its type.
-pub fn deserialize(source: &Source<'_>, root: &Spanned<DeValue<'_>>, problems: &mut Vec<Problem>) -> Raw {
+pub fn deserialize(source: &ParsedText<'_>, root: &Spanned<DeValue<'_>>, problems: &mut Vec<Problem>) -> Raw {
     let mut raw: Raw = source.deserialize(root.clone(), problems);
     for (name, destination) in &mut raw.destination {
         let table = root.get_ref().get("destination").and_then(|tables| tables.get_ref().get(name.as_str()));

@@ -88,12 +88,12 @@ impl Measure {
 }
 
 /// The validated sections that checks refer to: the outboxes, the consumers and the other services.
-type Context<'c> = (&'c [OutboxConfig], &'c [ConsumerConfig], &'c BTreeMap<String, Neighbour>);
+type CheckContext<'c> = (&'c [OutboxConfig], &'c [ConsumerConfig], &'c BTreeMap<String, Neighbour>);
 
 pub(crate) fn read_reconcile(
     checker: &mut Checker<'_>,
     raw: RawReconcile,
-    context: Context<'_>,
+    context: CheckContext<'_>,
 ) -> ReconcileConfig {
     let (_, configured_consumers, _) = context;
     let consumers: Vec<&str> = configured_consumers.iter().map(|consumer| consumer.consumer.name()).collect();
@@ -157,7 +157,7 @@ fn check(
     checker: &mut Checker<'_>,
     section: &str,
     raw: RawCheck,
-    context: Context<'_>,
+    context: CheckContext<'_>,
 ) -> Option<DeclaredCheck> {
     let key = |key: &str| format!("{section}.{key}");
     let (outboxes, ..) = context;
@@ -225,7 +225,12 @@ fn is_repairable(DeclaredCheck { left, right, .. }: &DeclaredCheck, outboxes: &[
         && matches!(outboxes, [only] if only.database.is_none())
 }
 
-fn read_side(checker: &mut Checker<'_>, section: &str, raw: RawSide, context: Context<'_>) -> Option<Side> {
+fn read_side(
+    checker: &mut Checker<'_>,
+    section: &str,
+    raw: RawSide,
+    context: CheckContext<'_>,
+) -> Option<Side> {
     let key = |key: &str| format!("{section}.{key}");
     if let Some(database) = &raw.database {
         let (.., other_services) = context;

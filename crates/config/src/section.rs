@@ -61,8 +61,12 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let transaction = transaction::read_transaction(checker, raw.transaction.take(), &destinations, &names);
 
-    let context =
-        consumer::Context { destinations: &destinations, names: &names, inbox: &inbox, outboxes: &outboxes };
+    let context = consumer::ConsumerContext {
+        destinations: &destinations,
+        names: &names,
+        inbox: &inbox,
+        outboxes: &outboxes,
+    };
     check_route_keys(checker, &raw, &destinations, &relay.settings);
     let routes = read_routes(checker, &mut raw, &policies, &context);
     let consumers = consumer::consumers(checker, raw.consumer, &context);
@@ -226,7 +230,7 @@ fn read_routes(
     checker: &mut Checker<'_>,
     raw: &mut Raw,
     policies: &route::Policies,
-    context: &consumer::Context<'_>,
+    context: &consumer::ConsumerContext<'_>,
 ) -> RouteTable {
     let routes = route::read_routes(checker, take(&mut raw.route), context.names, policies);
     let routes = push::direct::add_routes(checker, &raw.consumer, context, routes);

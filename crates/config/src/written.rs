@@ -16,7 +16,7 @@ use serde_json::Value;
 use crate::checker::Checker;
 use crate::raw::Raw;
 use crate::section::push::direct::is_direct;
-use settings::Settings;
+use settings::PrivateSettings;
 
 /// A config as it is written, before validation.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
@@ -30,7 +30,7 @@ pub struct Written {
     push_outbox: Option<String>,
     /// The settings for which `Config` has no field. They are kept here only because a new field in `Config` would
     /// break the programs that build it with a struct literal.
-    pub(crate) settings: Settings,
+    pub(crate) settings: PrivateSettings,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -91,7 +91,12 @@ impl Written {
         let pushes = raw.consumer.iter().any(|consumer| consumer.push_to.is_some() && !is_direct(consumer));
         let in_home = raw.outbox.iter().find(|outbox| outbox.url.is_none()).map(|outbox| outbox.name.clone());
         let push_outbox = raw.inbox.push_outbox.clone().or(in_home).filter(|_| pushes);
-        Self { values: flat(&value), outboxes: outboxes.collect(), push_outbox, settings: Settings::of(raw) }
+        Self {
+            values: flat(&value),
+            outboxes: outboxes.collect(),
+            push_outbox,
+            settings: PrivateSettings::of(raw),
+        }
     }
 
     /// Records what the expanded raw config no longer shows: whether an entry had `each`, whether

@@ -1,8 +1,8 @@
-//! Decides who may use the dashboard and `/metrics`. `server` and `pages` ask the [`Gate`] about each request:
+//! Decides who may use the dashboard and `/metrics`. `server` and `pages` ask the [`AccessGate`] about each request:
 //!
-//! - [`Gate::identify_visitor`] authenticates it. A session is a signed cookie, so the server stores none.
-//! - [`Gate::is_addressed`], or [`Gate::may_scrape`] for metrics, checks `Host` against DNS rebinding.
-//! - [`Gate::is_same_origin`] checks a POST against cross-site request forgery.
+//! - [`AccessGate::identify_visitor`] authenticates it. A session is a signed cookie, so the server stores none.
+//! - [`AccessGate::is_addressed`], or [`AccessGate::may_scrape`] for metrics, checks `Host` against DNS rebinding.
+//! - [`AccessGate::is_same_origin`] checks a POST against cross-site request forgery.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -55,28 +55,28 @@ pub enum AuthMethod {
 
 /// Why a request is not authenticated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum AuthRefusal {
     /// The credentials are missing, wrong or expired.
     Unknown,
     TooManyGuesses,
 }
 
 /// Applies the access rules of `[dashboard]`, and limits how fast a client can guess tokens.
-pub struct Gate {
+pub struct AccessGate {
     pub settings: DashboardConfig,
     /// The start of the current period, and the number of wrong tokens per address. The key `None` is the
     /// counter that all untracked addresses share.
     guesses: Mutex<(Instant, HashMap<Option<IpAddr>, u32>)>,
 }
 
-impl Gate {
+impl AccessGate {
     pub fn new(settings: DashboardConfig) -> Self {
         Self { settings, guesses: Mutex::new((Instant::now(), HashMap::new())) }
     }
 
     /// Authenticates a request by the proxy's headers, a bearer token or a session cookie, in this order. If
     /// the config has neither tokens nor a proxy, every request is accepted.
-    pub fn identify_visitor(&self, peer: IpAddr, headers: &HeaderMap) -> Result<Visitor, Refusal> {
+    pub fn identify_visitor(&self, peer: IpAddr, headers: &HeaderMap) -> Result<Visitor, AuthRefusal> {
         let DashboardConfig { tokens, proxy, url, .. } = &self.settings;
         if tokens.is_empty() && proxy.is_none() {
             // Without a login, only local users may make changes. A `url` with another host means that a proxy
@@ -106,7 +106,7 @@ impl Gate {
             None => (
                 find_cookies(headers, SESSION_COOKIE)
                     .find_map(|it| self.session_token(it))
-                    .ok_or(Refusal::Unknown)?,
+                    .ok_or(AuthRefusal::Unknown)?,
                 AuthMethod::Cookie,
             ),
         };
@@ -114,7 +114,7 @@ impl Gate {
     }
 
     /// Finds the token with this secret, using a constant-time comparison.
-    pub fn find_token(&self, peer: IpAddr, secret: &str) -> Result<&Token, Refusal> {
+    pub fn find_token(&self, peer: IpAddr, secret: &str) -> Result<&Token, AuthRefusal> {
         let (guesses_max, period) = GUESSES;
         let (since, guesses) = &mut *lock(&self.guesses);
         if since.elapsed() >= period || guesses.is_empty() {
@@ -124,7 +124,7 @@ impl Gate {
         let guesser =
             Some(peer).filter(|peer| guesses.len() < GUESSERS_MAX || guesses.contains_key(&Some(*peer)));
         if guesses.get(&guesser) >= Some(&guesses_max) {
-            return Err(Refusal::TooManyGuesses);
+            return Err(AuthRefusal::TooManyGuesses);
         }
         let found = self
             .settings
@@ -133,7 +133,7 @@ impl Gate {
             .find(|token| token.secret.expose().as_bytes().ct_eq(secret.as_bytes()).into());
         found.ok_or_else(|| {
             *guesses.entry(guesser).or_default() += 1;
-            Refusal::Unknown
+            AuthRefusal::Unknown
         })
     }
 

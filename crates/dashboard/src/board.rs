@@ -1,6 +1,6 @@
 //! Shares metrics between processes, so that every dashboard shows the whole deployment.
 //!
-//! The *board* holds the latest *report* (`Process`) of each process. Two tasks keep it current: `count` computes
+//! The *board* holds the latest *report* (`BoardEntry`) of each process. Two tasks keep it current: `count` computes
 //! this process's report from its metrics, and `exchange_reports` writes that to `consign_process` and reads the
 //! others. Pages read the combined reports as `Figures`, without a query.
 //!
@@ -40,7 +40,7 @@ const CAUSE_MAX: usize = 300;
 /// `consign status` reads it too.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Process {
+pub struct BoardEntry {
     pub name: String,
     pub command: String,
     pub version: String,
@@ -67,26 +67,26 @@ pub struct Figures {
 
 /// The latest report of this process and of each other process.
 pub struct Board {
-    own: Mutex<Process>,
+    own: Mutex<BoardEntry>,
     /// The other processes, or the error from reading them. `None` before the first read.
-    others: Mutex<Option<Result<Vec<Process>, String>>>,
+    others: Mutex<Option<Result<Vec<BoardEntry>, String>>>,
     /// Locked while the report is written, so that no write follows the deregistration.
     has_left: tokio::sync::Mutex<bool>,
 }
 
 impl Board {
     pub fn new(name: &str, command: &str) -> Self {
-        let own = Process {
+        let own = BoardEntry {
             name: name.into(),
             command: command.into(),
             version: VERSION.into(),
-            ..Process::default()
+            ..BoardEntry::default()
         };
         Self { own: Mutex::new(own), others: Mutex::default(), has_left: false.into() }
     }
 
     /// Returns all processes, starting with this one.
-    pub fn processes(&self) -> Vec<Process> {
+    pub fn processes(&self) -> Vec<BoardEntry> {
         let own = lock(&self.own).clone();
         std::iter::once(own).chain(lock(&self.others).iter().flatten().flatten().cloned()).collect()
     }
@@ -98,7 +98,7 @@ impl Board {
     /// Combines all processes by adding their rates and taking the worst value of each gauge.
     pub fn figures(&self) -> Figures {
         let mut all = BTreeMap::new();
-        for Process { levels, rates, .. } in self.processes() {
+        for BoardEntry { levels, rates, .. } in self.processes() {
             for (series, rate) in rates {
                 *all.entry(series).or_default() += rate;
             }
@@ -189,7 +189,7 @@ pub async fn count(dashboard: Arc<Dashboard>) {
     }
 }
 
-impl Process {
+impl BoardEntry {
     fn update_readiness(&mut self, Dashboard { config, health, .. }: &Dashboard) {
         let problems = health.unready_parts();
         let known = UnreadyPart::by_name(config);
@@ -238,7 +238,7 @@ impl Process {
 /// missing table or privilege, appear on the pages instead of in the log.
 pub async fn exchange_reports(dashboard: Arc<Dashboard>) {
     let Dashboard { board, health, .. } = &*dashboard;
-    let mut own = Process::default();
+    let mut own = BoardEntry::default();
     let mut due = Instant::now();
     loop {
         // An early report repeats the last metrics. Those of the first moments would show a destination that is still
@@ -282,8 +282,8 @@ async fn until_report_is_due(health: &Health, written: &[String], due: Instant) 
 
 async fn write_own_report_and_read_others(
     dashboard: &Dashboard,
-    own: &mut Process,
-) -> anyhow::Result<Vec<Process>> {
+    own: &mut BoardEntry,
+) -> anyhow::Result<Vec<BoardEntry>> {
     let home = &dashboard.home().await?;
     let id = &dashboard.id;
     if own.rates.len() > RATES_MAX {
@@ -338,7 +338,7 @@ mod tests {
     #[test]
     fn a_failed_probe_stays_in_the_failure_rate_after_its_interval() {
         let registry = Registry::default();
-        let mut process = Process::default();
+        let mut process = BoardEntry::default();
         let counter = |outcome| {
             registry.counter(PUBLISHES, &[("outbox", "a"), ("destination", "b"), ("outcome", outcome)])
         };
@@ -363,7 +363,7 @@ mod tests {
     fn rates_of_processes_add_up_and_the_worst_level_counts() {
         let process = |applied, waiting, accepting| {
             let registry = Registry::default();
-            let mut process = Process::default();
+            let mut process = BoardEntry::default();
             let counter = registry.counter(DELIVERIES, &[("consumer", "sms"), ("result", "applied")]);
             counter.add(1000);
             let before = registry.snapshot();

@@ -33,12 +33,12 @@ pub struct Task {
     /// The description or error for each dead letter handled so far.
     pub lines: Mutex<Vec<(LetterId, Result<String, String>)>>,
     /// `None` while the task is running.
-    pub end: Mutex<Option<End>>,
+    pub end: Mutex<Option<TaskEnd>>,
 }
 
 /// How a task ended. Dead letters without an entry in `lines` are unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum TaskEnd {
     Finished,
     Stopped,
     /// A requeued dead letter failed again, with this reason.
@@ -65,14 +65,14 @@ impl Task {
             let end = working
                 .process_batches(&dashboard, audit)
                 .await
-                .unwrap_or_else(|error| End::Failed(format!("{error:#}")));
+                .unwrap_or_else(|error| TaskEnd::Failed(format!("{error:#}")));
             *lock(&working.end) = Some(end);
         });
         task
     }
 
     /// Handles the dead letters step by step, and returns why it ended.
-    async fn process_batches(&self, dashboard: &Dashboard, audit: Audit) -> anyhow::Result<End> {
+    async fn process_batches(&self, dashboard: &Dashboard, audit: Audit) -> anyhow::Result<TaskEnd> {
         let deployment = dashboard.deployment();
         let decider = Decider { store: deployment.store().await?, config: &deployment.config, audit };
         let inbox = decider.store.inbox(decider.config)?;
@@ -81,7 +81,7 @@ impl Task {
         let mut sizes = FIRST_STEP_SIZES.into_iter();
         while !unhandled.is_empty() {
             if self.is_stopped.load(Ordering::Relaxed) {
-                return Ok(End::Stopped);
+                return Ok(TaskEnd::Stopped);
             }
             let step = self
                 .take_still_dead(&decider, &mut unhandled, sizes.next().unwrap_or(LATER_STEP_SIZE))
@@ -92,7 +92,7 @@ impl Task {
                 && let Some(refusal) =
                     too_old(decider.store, decider.config, &step, &Filters::default()).await?
             {
-                return Ok(End::Failed(format!(
+                return Ok(TaskEnd::Failed(format!(
                     "{refusal} (--force needs the command `consign dead requeue`)"
                 )));
             }
@@ -111,16 +111,16 @@ impl Task {
                 loop {
                     match check_requeue_result(&decider, &inbox, id).await? {
                         None => break,
-                        Some(End::Waits(_)) if self.is_stopped.load(Ordering::Relaxed) => {
-                            return Ok(End::Stopped);
+                        Some(TaskEnd::Waits(_)) if self.is_stopped.load(Ordering::Relaxed) => {
+                            return Ok(TaskEnd::Stopped);
                         }
-                        Some(End::Waits(_)) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
+                        Some(TaskEnd::Waits(_)) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
                         Some(end) => return Ok(end),
                     }
                 }
             }
         }
-        Ok(End::Finished)
+        Ok(TaskEnd::Finished)
     }
 
     /// Takes the next `size` ids that are still dead, so that a discard skips events requeued meanwhile.
@@ -151,7 +151,7 @@ async fn check_requeue_result(
     decider: &Decider<'_>,
     inbox: &Inbox,
     id: &LetterId,
-) -> anyhow::Result<Option<End>> {
+) -> anyhow::Result<Option<TaskEnd>> {
     // A sent row may be deleted immediately.
     let Some(letter) = find(decider.store, decider.config, id).await? else { return Ok(None) };
     let (waits, is_dead) = match &letter {
@@ -161,6 +161,6 @@ async fn check_requeue_result(
             (traced.parked.is_some(), traced.dead.is_some_and(|record| record.resolution.is_none()))
         }
     };
-    let dead_again = || End::DeadAgain(id.clone(), letter.reason().unwrap_or_default().to_owned());
-    Ok(is_dead.then(dead_again).or_else(|| waits.then(|| End::Waits(id.clone()))))
+    let dead_again = || TaskEnd::DeadAgain(id.clone(), letter.reason().unwrap_or_default().to_owned());
+    Ok(is_dead.then(dead_again).or_else(|| waits.then(|| TaskEnd::Waits(id.clone()))))
 }

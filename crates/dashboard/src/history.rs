@@ -29,12 +29,12 @@ const STATEMENT_GAP_MIN: Duration = Duration::from_secs(9);
 const UNWRITTEN_MAX: Duration = Duration::from_mins(5);
 /// The charts count as watched for this long after a request.
 const WATCHED_FOR: Duration = Duration::from_secs(30);
-/// The indexes of [`History::errors`].
+/// The indexes of [`ChartHistory::errors`].
 const LAST_READ: usize = 0;
 const LAST_WRITE: usize = 1;
 
 #[derive(Default)]
-pub struct History {
+pub struct ChartHistory {
     /// The table as it was last read, oldest first.
     pub slots: Mutex<Vec<Slot>>,
     /// The errors of the last read and of the last write.

@@ -60,8 +60,8 @@ mod verification;
 use availability::Availability;
 use board::Board;
 use health::Health;
-use history::History;
-use schedule::Schedule;
+use history::ChartHistory;
+use schedule::ReconcileSchedule;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The name under which the database of `[store]` is reported.
@@ -102,8 +102,8 @@ pub struct Dashboard {
     /// The stuck events of each outbox, as the sampler last found them.
     stuck: Mutex<BTreeMap<String, Groups>>,
     board: Board,
-    history: History,
-    schedule: Schedule,
+    history: ChartHistory,
+    schedule: ReconcileSchedule,
     /// The latest result of continuous verification for each consumer.
     verification: Mutex<Vec<VerificationReport>>,
     /// Set if the process exports to an OpenTelemetry collector.
@@ -165,8 +165,8 @@ impl Dashboard {
             outages: Mutex::default(),
             stuck: Mutex::default(),
             board: Board::new(&process_name(), part.command),
-            history: History::default(),
-            schedule: Schedule::default(),
+            history: ChartHistory::default(),
+            schedule: ReconcileSchedule::default(),
             verification: Mutex::default(),
             collector: OnceLock::new(),
         };

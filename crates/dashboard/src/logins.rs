@@ -29,7 +29,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// What is known of a broker that has accepted no login.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum State {
+enum LoginState {
     Pending,
     Unreachable,
     /// A later outage does not change this state, because it corrects no password.
@@ -79,29 +79,29 @@ async fn report_until_accepted<F: Future<Output = anyhow::Result<LoginAnswer>>>(
     };
     let mut attempts: FuturesUnordered<_> =
         (0..brokers).map(|index| attempt(index, Duration::ZERO)).collect();
-    let mut states = vec![State::Pending; brokers];
+    let mut states = vec![LoginState::Pending; brokers];
     let deadline = Instant::now() + FIRST_ANSWER_WITHIN;
 
     loop {
         // An unreachable broker may yet accept the login, so it clears the problem: an outage must not stop a
         // rollout.
-        let is_pending = states.contains(&State::Pending);
+        let is_pending = states.contains(&LoginState::Pending);
         let problem = if is_pending { PENDING } else { REFUSED };
-        report((!states.contains(&State::Unreachable)).then_some(problem));
+        report((!states.contains(&LoginState::Unreachable)).then_some(problem));
 
         tokio::select! {
             Some((index, answer)) = attempts.next() => {
                 match answer {
                     Ok(LoginAnswer::Accepted) => break,
-                    Ok(LoginAnswer::Refused) => states[index] = State::Refused,
-                    Err(_) if states[index] == State::Refused => {}
-                    Err(_) => states[index] = State::Unreachable,
+                    Ok(LoginAnswer::Refused) => states[index] = LoginState::Refused,
+                    Err(_) if states[index] == LoginState::Refused => {}
+                    Err(_) => states[index] = LoginState::Unreachable,
                 }
                 attempts.push(attempt(index, RETRY_DELAY));
             }
             () = sleep_until(deadline), if is_pending => {
-                for state in states.iter_mut().filter(|state| **state == State::Pending) {
-                    *state = State::Unreachable;
+                for state in states.iter_mut().filter(|state| **state == LoginState::Pending) {
+                    *state = LoginState::Unreachable;
                 }
             }
         }

@@ -21,9 +21,9 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::Dashboard;
-use crate::access::{AuthMethod, Gate};
+use crate::access::{AccessGate, AuthMethod};
 use crate::bulk::Task;
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 
 mod act;
 mod audit;
@@ -48,7 +48,7 @@ mod task;
 mod verification;
 mod visit;
 
-use visit::{Answer, Failure, Visit};
+use visit::{PageError, PageResult, Visit};
 
 /// Maximum form size, enough for the ids of a full page of dead letters.
 const FORM_BYTES_MAX: usize = 512 << 10;
@@ -59,13 +59,13 @@ const PAGE_WITHIN: Duration = Duration::from_secs(30);
 /// The state that all requests share.
 pub struct Site {
     pub dashboard: Arc<Dashboard>,
-    pub gate: Gate,
+    pub gate: AccessGate,
     /// One slot for each of the `PAGES_MAX` pages that may query a database.
     query_slots: Semaphore,
     /// The cached findings of the Doctor page.
     inspection: Arc<Mutex<doctor::Inspection>>,
     /// The cached problems of the overview.
-    problems: Arc<Mutex<problems::Sample>>,
+    problems: Arc<Mutex<problems::ProblemSample>>,
     /// The most recent bulk tasks, oldest first.
     tasks: Mutex<VecDeque<Arc<Task>>>,
 }
@@ -74,7 +74,7 @@ impl Site {
     pub fn new(dashboard: Arc<Dashboard>, settings: DashboardConfig) -> Self {
         Self {
             dashboard,
-            gate: Gate::new(settings),
+            gate: AccessGate::new(settings),
             query_slots: Semaphore::new(PAGES_MAX),
             inspection: Arc::default(),
             problems: Arc::default(),
@@ -95,10 +95,10 @@ impl Site {
         self.gate.settings.url.as_ref().map_or("", |url| &url.prefix)
     }
 
-    pub async fn handle_request(&self, peer: IpAddr, request: Request<Incoming>) -> Reply {
+    pub async fn handle_request(&self, peer: IpAddr, request: Request<Incoming>) -> HttpReply {
         let (head, body) = request.into_parts();
         if !self.gate.is_addressed(&head.headers) {
-            return Reply::text(
+            return HttpReply::text(
                 StatusCode::MISDIRECTED_REQUEST,
                 "unknown host name: set url in [dashboard] to this address",
             );
@@ -109,12 +109,15 @@ impl Site {
             Method::GET | Method::HEAD => self.show(&visit).await,
             Method::POST => {
                 let Ok(form) = Limited::new(body, FORM_BYTES_MAX).collect().await else {
-                    return Reply::text(StatusCode::PAYLOAD_TOO_LARGE, "the form is too large or incomplete");
+                    return HttpReply::text(
+                        StatusCode::PAYLOAD_TOO_LARGE,
+                        "the form is too large or incomplete",
+                    );
                 };
                 visit.add_form(&form.to_bytes());
                 return self.perform_action(&visit, self.gate.is_same_origin(&head.headers)).await;
             }
-            _ => Reply::text(StatusCode::METHOD_NOT_ALLOWED, "use GET or POST")
+            _ => HttpReply::text(StatusCode::METHOD_NOT_ALLOWED, "use GET or POST")
                 .with_header(ALLOW, "GET, HEAD, POST"),
         };
         match visit.preference_cookie() {
@@ -124,7 +127,7 @@ impl Site {
     }
 
     /// Routes a GET. Pages that are served from memory return at once, and the others wait for a slot.
-    async fn show(&self, visit: &Visit<'_>) -> Reply {
+    async fn show(&self, visit: &Visit<'_>) -> HttpReply {
         if let Some(file) = frame::serve_asset(visit.page) {
             return file;
         }
@@ -141,7 +144,7 @@ impl Site {
             ("live", false) => return overview::serve_live_values(visit),
             ("history", false) => return charts::serve_points(visit),
             ("doctor", false) => return doctor::show(visit),
-            ("login" | "logout", false) => return Reply::see_other(&visit.link("", &[])),
+            ("login" | "logout", false) => return HttpReply::see_other(&visit.link("", &[])),
             ("task", true) => {
                 return task::show(visit).unwrap_or_else(|failure| frame::failure(visit, &failure));
             }
@@ -164,7 +167,7 @@ impl Site {
     }
 
     /// Routes a POST, after checking its user, its origin and the user's permission.
-    async fn perform_action(&self, visit: &Visit<'_>, is_same_origin: bool) -> Reply {
+    async fn perform_action(&self, visit: &Visit<'_>, is_same_origin: bool) -> HttpReply {
         let forbidden =
             |english, chinese| frame::failure(visit, &visit.failure(StatusCode::FORBIDDEN, english, chinese));
         if let (Err(refusal), false) = (&visit.visitor, visit.page == "login") {
@@ -203,12 +206,12 @@ impl Site {
     }
 
     /// Runs a page that queries a database, within `PAGES_MAX` and `PAGE_WITHIN`, and renders its failure.
-    async fn with_slot(&self, visit: &Visit<'_>, page: BoxFuture<'_, Answer>) -> Reply {
+    async fn with_slot(&self, visit: &Visit<'_>, page: BoxFuture<'_, PageResult>) -> HttpReply {
         let answer = timeout(PAGE_WITHIN, async {
             let _slot = self.query_slots.acquire().await;
             page.await
         });
-        let late = |_| -> Result<Reply, Failure> {
+        let late = |_| -> Result<HttpReply, PageError> {
             Err(visit.failure(
                 StatusCode::GATEWAY_TIMEOUT,
                 "The request timed out. Check the Audit page to see whether the action was carried out.",

@@ -6,16 +6,16 @@ use hyper::header::{
 };
 use hyper::{Response, StatusCode};
 
-use crate::access::{GUESSES, Refusal};
+use crate::access::{AuthRefusal, GUESSES};
 
 /// Allows only the dashboard's own assets, and prevents scripts from turning text into markup.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
                       trusted-types 'none'";
 
-pub struct Reply(pub Box<Response<String>>);
+pub struct HttpReply(pub Box<Response<String>>);
 
-impl Reply {
+impl HttpReply {
     pub fn new(status: StatusCode, media_type: &str, body: impl Into<String>) -> Self {
         let mut response = Response::new(body.into());
         *response.status_mut() = status;
@@ -34,12 +34,12 @@ impl Reply {
     }
 
     /// Rejects an unauthenticated request. `body` explains how to authenticate.
-    pub fn refusal(refusal: Refusal, media_type: &str, body: &str) -> Self {
+    pub fn refusal(refusal: AuthRefusal, media_type: &str, body: &str) -> Self {
         match refusal {
-            Refusal::Unknown => {
+            AuthRefusal::Unknown => {
                 Self::new(StatusCode::UNAUTHORIZED, media_type, body).with_header(WWW_AUTHENTICATE, "Bearer")
             }
-            Refusal::TooManyGuesses => Self::text(
+            AuthRefusal::TooManyGuesses => Self::text(
                 StatusCode::TOO_MANY_REQUESTS,
                 "too many wrong tokens came from this address: wait a minute",
             )

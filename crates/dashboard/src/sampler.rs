@@ -7,7 +7,7 @@
 //! more often while the table or queue that it checks is not ready.
 //!
 //! A query returns its numbers in the order of its poll's gauges, so `poll_stores` and `poll_brokers` must agree
-//! with `Query::read_gauges` on that order.
+//! with `GaugeQuery::read_gauges` on that order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -64,11 +64,11 @@ const GAUGES_PER_QUEUE: usize = 4;
 
 /// A periodic query and the gauges that receive its results.
 struct Poll {
-    query: Query,
+    query: GaugeQuery,
     /// One gauge per value of the result, in order.
     gauges: Vec<Arc<Gauge>>,
     due: Instant,
-    pace: Pace,
+    pace: PollPace,
     /// When the last query began, if it has found only zeros.
     zero_at: Option<Instant>,
 }
@@ -82,11 +82,11 @@ struct PollDelay {
 
 /// Slows polling down when queries are slow.
 #[derive(Default)]
-struct Pace {
+struct PollPace {
     previous_query_time: Duration,
 }
 
-impl Pace {
+impl PollPace {
     /// Returns the delay until the next poll. Uses the faster of the last two queries, because a single 2 s
     /// stall would otherwise leave a gauge stale for 200 s.
     fn next_poll_delay(&mut self, took: Duration, delay: PollDelay) -> Duration {
@@ -95,7 +95,7 @@ impl Pace {
     }
 }
 
-enum Query {
+enum GaugeQuery {
     /// Reads the age of the oldest event that is due. The string is the outbox name.
     OldestPending(Outbox, String),
     /// Counts events by status, and then the rows of a source table by state. The config is set if the outbox
@@ -114,7 +114,7 @@ enum Query {
 }
 
 /// Why a query failed. Only `Unavailable` counts as an outage.
-enum QueryError {
+enum GaugeError {
     Unavailable,
     /// A table is missing, incompatible or forbidden.
     BadSchema,
@@ -122,7 +122,7 @@ enum QueryError {
     Failed,
 }
 
-impl From<StoreError> for QueryError {
+impl From<StoreError> for GaugeError {
     fn from(error: StoreError) -> Self {
         match error {
             StoreError::Unavailable(_) | StoreError::CommitUnknown(_) => Self::Unavailable,
@@ -147,7 +147,7 @@ pub fn poll_stores(
         let own = ("outbox", name.as_str());
         let events = ["new", "sending", "dead"].map(|status| gauge(EVENTS, &[own, ("status", status)]));
         let of_store = polls.entry(store_of(outbox)).or_default();
-        let oldest = Query::OldestPending(opened.table().clone(), name.clone());
+        let oldest = GaugeQuery::OldestPending(opened.table().clone(), name.clone());
         of_store.push(Poll::new(oldest, vec![gauge(OLDEST_PENDING, &[own])]));
 
         // A source table has four more gauges: its unsent rows, those that wait for `consign adopt`, those that
@@ -159,21 +159,24 @@ pub fn poll_stores(
         let gauges = events.into_iter().chain(rows).collect();
         let pushes =
             config.push_outbox().filter(|it| it.name == *name).map(|_| Arc::clone(&dashboard.config));
-        of_store.push(Poll::new(Query::Unsent(opened.table().clone(), source, pushes), gauges));
+        of_store.push(Poll::new(GaugeQuery::Unsent(opened.table().clone(), source, pushes), gauges));
 
         let failing =
             config.destinations.keys().map(|to| gauge(FAILING_EVENTS, &[("destination", to.as_str()), own]));
         let stuck = std::iter::once(gauge(UNROUTED_EVENTS, &[own])).chain(failing).collect();
         of_store.push(Poll::new(
-            Query::Stuck(opened.table().clone(), name.clone(), Arc::clone(dashboard)),
+            GaugeQuery::Stuck(opened.table().clone(), name.clone(), Arc::clone(dashboard)),
             stuck,
         ));
 
         for (provider, _) in config.providers() {
             let open = ["doubtful", "doubled"]
                 .map(|kind| gauge(EFFECTS_OPEN, &[("destination", provider.as_str()), ("kind", kind), own]));
-            let query =
-                Query::Effects(opened.table().clone(), provider.to_string(), Arc::clone(&dashboard.config));
+            let query = GaugeQuery::Effects(
+                opened.table().clone(),
+                provider.to_string(),
+                Arc::clone(&dashboard.config),
+            );
             of_store.push(Poll::new(query, open.into()));
         }
 
@@ -184,7 +187,7 @@ pub fn poll_stores(
         };
         if let Some(ordered) = ordered {
             let order = [FREE_PARTITIONS, BLOCKED_AGGREGATES].map(|metric| gauge(metric, &[own]));
-            of_store.push(Poll::new(Query::Order(ordered.clone()), order.into()));
+            of_store.push(Poll::new(GaugeQuery::Order(ordered.clone()), order.into()));
         }
     }
 
@@ -194,7 +197,7 @@ pub fn poll_stores(
             INBOX_KINDS.map(|kind| gauge(INBOX_OPEN, &[("consumer", consumer), ("kind", kind)]))
         });
         let open = open.collect();
-        let query = Query::Open(inbox.clone(), consumers, Arc::clone(&dashboard.config));
+        let query = GaugeQuery::Open(inbox.clone(), consumers, Arc::clone(&dashboard.config));
         start(HOME.into(), INBOX, vec![Poll::new(query, open)], dashboard, tasks);
     }
     for (store, polls) in polls {
@@ -227,7 +230,7 @@ pub fn poll_brokers(
                 .chain(partitions)
         });
         let gauges = gauges.collect();
-        let poll = Poll::new(Query::Queues(counter, queues, BTreeSet::new()), gauges);
+        let poll = Poll::new(GaugeQuery::Queues(counter, queues, BTreeSet::new()), gauges);
         let place = broker_part(source.as_str());
         start(place.clone(), &place, vec![poll], dashboard, tasks);
     }
@@ -283,7 +286,7 @@ pub fn poll_other_queues(
             && let Some(mut counter) = broker.counter(&dashboard.config, name)?
         {
             tasks.spawn(async move {
-                let mut pace = Pace::default();
+                let mut pace = PollPace::default();
                 loop {
                     let started = Instant::now();
                     let mut is_available = true;
@@ -373,21 +376,21 @@ async fn poll_periodically(place: &str, sampler_name: &str, mut polls: Vec<Poll>
 }
 
 impl Poll {
-    fn new(query: Query, gauges: Vec<Arc<Gauge>>) -> Self {
-        Self { query, gauges, due: Instant::now(), pace: Pace::default(), zero_at: None }
+    fn new(query: GaugeQuery, gauges: Vec<Arc<Gauge>>) -> Self {
+        Self { query, gauges, due: Instant::now(), pace: PollPace::default(), zero_at: None }
     }
 
     /// Returns whether the outbox has had no work since a query found only zeros, less than `longest` ago.
     fn is_still_zero(&self, longest: Duration) -> bool {
         let outbox = match &self.query {
-            Query::OldestPending(outbox, _)
-            | Query::Unsent(outbox, ..)
-            | Query::Stuck(outbox, ..)
-            | Query::Effects(outbox, ..) => outbox,
+            GaugeQuery::OldestPending(outbox, _)
+            | GaugeQuery::Unsent(outbox, ..)
+            | GaugeQuery::Stuck(outbox, ..)
+            | GaugeQuery::Effects(outbox, ..) => outbox,
             // A partition can lose its relay while the outbox is idle, so a poll that counts partitions always
             // runs.
-            Query::Order(ordered) if ordered.settings().partitions == 0 => ordered.outbox(),
-            Query::Order(_) | Query::Open(..) | Query::Queues(..) => return false,
+            GaugeQuery::Order(ordered) if ordered.settings().partitions == 0 => ordered.outbox(),
+            GaugeQuery::Order(_) | GaugeQuery::Open(..) | GaugeQuery::Queues(..) => return false,
         };
         self.zero_at.zip(quiet_since(outbox)).is_some_and(|(zero_at, idle_since)| {
             idle_since <= zero_at.into_std() && zero_at.elapsed() < longest
@@ -398,7 +401,7 @@ impl Poll {
     async fn run(&mut self, health: &Health) -> bool {
         let started = Instant::now();
         let answer = self.query.read_gauges().await;
-        if matches!(answer, Err(QueryError::Unavailable)) {
+        if matches!(answer, Err(GaugeError::Unavailable)) {
             return false;
         }
         let delay = if self.query.report_readiness(&answer, health) { DELAY } else { DELAY_UNREADY };
@@ -417,9 +420,9 @@ impl Poll {
     }
 }
 
-impl Query {
+impl GaugeQuery {
     /// Returns a value for each gauge of the query's poll.
-    async fn read_gauges(&mut self) -> Result<Vec<Option<f64>>, QueryError> {
+    async fn read_gauges(&mut self) -> Result<Vec<Option<f64>>, GaugeError> {
         Ok(match self {
             Self::OldestPending(outbox, _) => {
                 vec![Some(outbox.oldest_pending().await?.unwrap_or_default().as_secs_f64())]
@@ -474,7 +477,7 @@ impl Query {
                             refused.insert(queue.clone());
                             None
                         }
-                        Ok(Err(_)) | Err(_) => return Err(QueryError::Unavailable),
+                        Ok(Err(_)) | Err(_) => return Err(GaugeError::Unavailable),
                     };
                     numbers.push(counted.and_then(|queue| number(queue.messages)));
                     numbers.push(counted.and_then(|queue| queue.consumers).and_then(number));
@@ -490,10 +493,10 @@ impl Query {
     }
 
     /// Updates readiness from the query's result, and returns whether the affected parts are ready.
-    fn report_readiness(&self, answer: &Result<Vec<Option<f64>>, QueryError>, health: &Health) -> bool {
+    fn report_readiness(&self, answer: &Result<Vec<Option<f64>>, GaugeError>, health: &Health) -> bool {
         match self {
             Self::OldestPending(_, outbox) => {
-                let bad_schema = matches!(answer, Err(QueryError::BadSchema));
+                let bad_schema = matches!(answer, Err(GaugeError::BadSchema));
                 let why = "its table is missing or incompatible; run `consign doctor`";
                 health.report(&format!("outbox {outbox}"), bad_schema.then_some(why));
                 !bad_schema
@@ -559,7 +562,7 @@ mod tests {
 
     #[test]
     fn polling_slows_down_for_slow_queries_but_not_for_one_stall() {
-        let mut pace = Pace::default();
+        let mut pace = PollPace::default();
 
         let delays = [10, 2_000, 10, 2_000, 3_000, 3_000, 10]
             .map(|millis| pace.next_poll_delay(Duration::from_millis(millis), DELAY).as_secs());

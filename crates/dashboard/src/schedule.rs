@@ -26,7 +26,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Lets the pages request a reconciliation and see its state.
 #[derive(Default)]
-pub struct Schedule {
+pub struct ReconcileSchedule {
     request: Notify,
     state: Mutex<RunState>,
 }
@@ -42,7 +42,7 @@ pub enum RunState {
     Failed(String),
 }
 
-impl Schedule {
+impl ReconcileSchedule {
     /// Requests a run of all checks, unless one is in progress.
     pub fn request_run(&self) {
         let mut state = lock(&self.state);

@@ -18,7 +18,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
 use crate::pages::Site;
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 
 /// Maximum number of connections. A new one closes the oldest, so that slow clients cannot block a probe.
 const CONNECTIONS_MAX: usize = 128;
@@ -73,11 +73,11 @@ async fn serve_request(stream: TcpStream, peer: IpAddr, site: Arc<Site>) {
     let _ = timeout(REQUEST_WITHIN, server.serve_connection(TokioIo::new(stream), service)).await;
 }
 
-async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply {
+async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> HttpReply {
     let dashboard = &site.dashboard;
     match site.path(request.uri()) {
         "/healthz" | "/readyz" | "/metrics" if !matches!(*request.method(), Method::GET | Method::HEAD) => {
-            Reply::text(StatusCode::METHOD_NOT_ALLOWED, "use GET").with_header(ALLOW, "GET, HEAD")
+            HttpReply::text(StatusCode::METHOD_NOT_ALLOWED, "use GET").with_header(ALLOW, "GET, HEAD")
         }
         "/healthz" => health_reply("alive", &dashboard.health.stuck()),
         "/readyz" => {
@@ -87,17 +87,18 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply
         }
         "/metrics" => match site.gate.identify_visitor(peer, request.headers()) {
             Err(refusal) => {
-                Reply::refusal(refusal, "text/plain", "send the header Authorization: Bearer TOKEN\n")
+                HttpReply::refusal(refusal, "text/plain", "send the header Authorization: Bearer TOKEN\n")
             }
-            Ok(visitor) if !site.gate.may_scrape(&visitor, peer, request.headers()) => Reply::text(
+            Ok(visitor) if !site.gate.may_scrape(&visitor, peer, request.headers()) => HttpReply::text(
                 StatusCode::MISDIRECTED_REQUEST,
                 "metrics are not served under this host name without a token: scrape by IP address, use a token, or set url in [dashboard]",
             ),
-            Ok(_) if !dashboard.is_sampled() => {
-                Reply::text(StatusCode::SERVICE_UNAVAILABLE, "the first database poll has not finished yet")
-                    .with_header(RETRY_AFTER, "1")
-            }
-            Ok(_) => Reply::new(
+            Ok(_) if !dashboard.is_sampled() => HttpReply::text(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the first database poll has not finished yet",
+            )
+            .with_header(RETRY_AFTER, "1"),
+            Ok(_) => HttpReply::new(
                 StatusCode::OK,
                 "text/plain; version=0.0.4",
                 dashboard.export_metrics().to_string(),
@@ -108,10 +109,10 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply
 }
 
 /// Responds with `well` if there are no problems, and otherwise lists them with status 503.
-fn health_reply(well: &str, problems: &[String]) -> Reply {
+fn health_reply(well: &str, problems: &[String]) -> HttpReply {
     match problems {
-        [] => Reply::text(StatusCode::OK, well),
-        _ => Reply::text(StatusCode::SERVICE_UNAVAILABLE, &problems.join("\n")),
+        [] => HttpReply::text(StatusCode::OK, well),
+        _ => HttpReply::text(StatusCode::SERVICE_UNAVAILABLE, &problems.join("\n")),
     }
 }
 

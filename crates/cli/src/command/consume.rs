@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use consign_config::Config;
 use consign_operations::output::Exit;
 
-use crate::command::run::{self, Role};
+use crate::command::run::{self, ProcessRole};
 
 mod check;
 mod dry_run;
@@ -51,7 +51,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     if let Some(file) = dry_run {
         return dry_run::run(&run.config.load()?, &file, &message, json).await;
     }
-    run::run(run, Role::Consumers).await
+    run::run(run, ProcessRole::Consumers).await
 }
 
 /// Returns the consumer that the user means, if the relay pushes its events without a queue.

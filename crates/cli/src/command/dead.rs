@@ -17,7 +17,7 @@ use consign_operations::output::{self, Exit, Form, Table};
 use serde_json::{Map, Value, json};
 
 use crate::actor::ActorArguments;
-use crate::pace::{Pace, Rate, parse_rate};
+use crate::pace::{BatchPace, Rate, parse_rate};
 
 mod decision;
 mod queue;
@@ -72,7 +72,7 @@ enum Action {
     /// dead-letter queue back to its queue.
     Requeue {
         #[command(flatten)]
-        selection: Selection,
+        selection: LetterSelection,
         /// Send an in-doubt HTTP call again with a new idempotency key, after the provider has confirmed that
         /// the call had no effect. Requires explicit ids.
         #[arg(long, requires = "ids", conflicts_with = "all")]
@@ -81,7 +81,7 @@ enum Action {
     /// Record that an in-doubt HTTP call succeeded at the provider, and send its follow-up event.
     Resolve(resolve::Arguments),
     /// Mark dead letters as discarded, so that they are never retried. The rows stay in their tables.
-    Discard(Selection),
+    Discard(LetterSelection),
 }
 
 #[derive(Debug, clap::Args)]
@@ -93,7 +93,7 @@ enum Action {
          progress."
 )]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
-struct Selection {
+struct LetterSelection {
     /// The ids of the dead letters, as shown by `consign dead list`.
     #[arg(value_name = "ID", conflicts_with = "all")]
     ids: Vec<String>,
@@ -129,8 +129,8 @@ struct Selection {
 pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     if let Action::List { filters, .. }
-    | Action::Requeue { selection: Selection { filters, .. }, .. }
-    | Action::Discard(Selection { filters, .. }) = &mut arguments.action
+    | Action::Requeue { selection: LetterSelection { filters, .. }, .. }
+    | Action::Discard(LetterSelection { filters, .. }) = &mut arguments.action
     {
         // The tables know a renamed consumer by its `former_name`, so translate `--consumer`.
         use_stored_names(&config, filtered_consumer(filters));
@@ -263,7 +263,7 @@ fn format_letter(letter: &Letter, facts: Map<String, Value>, times: &LetterTimes
     format!("{table}\npayload:\n{payload}")
 }
 
-impl Selection {
+impl LetterSelection {
     /// Returns an error message if the selection is empty or contradictory.
     fn usage_error(&self) -> Option<String> {
         if !self.ids.is_empty() {
@@ -285,7 +285,7 @@ impl Selection {
 }
 
 /// Requeues or discards the selected dead letters, as `verb` says.
-async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Result<Exit> {
+async fn decide(config: &Config, verb: Verb, selection: LetterSelection) -> anyhow::Result<Exit> {
     if let Some(usage_error) = selection.usage_error() {
         output::print_error(usage_error);
         return Ok(Exit::Usage);
@@ -326,8 +326,8 @@ async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Re
         return Ok(Exit::Usage);
     }
 
-    let pace = Pace::new(selection.rate)?;
-    let action = decision::Action { verb, is_forced: selection.force };
+    let pace = BatchPace::new(selection.rate)?;
+    let action = decision::RequestedChange { verb, is_forced: selection.force };
     if ids.is_empty() {
         decision::decide_all(&decider, action, &selection.filters, limit, form, pace).await
     } else {

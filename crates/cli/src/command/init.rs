@@ -36,11 +36,11 @@ use consign_config::{Config, StoreConfig, parts};
 use consign_operations::output::{self, Exit, Table};
 use serde_json::json;
 
-use crate::command::preview::messages::{self, Preview};
+use crate::command::preview::messages::{self, MessagePreview};
 use crate::command::{doctor, usage};
 use crate::platform;
 pub use arguments::Arguments;
-use broker::Destination;
+use broker::ChosenDestination;
 use draft::{Draft, Usage, folder};
 
 pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
@@ -90,7 +90,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
             undecided.offer_for_existing_table(&mut draft).await?;
         }
         match &arguments.push_to {
-            Some(url) => push::section(&mut draft, arguments, url).await.map(|()| Destination::Handler),
+            Some(url) => push::section(&mut draft, arguments, url).await.map(|()| ChosenDestination::Handler),
             None => broker::section(&mut draft, arguments, database.as_ref(), name).await,
         }
     };
@@ -110,13 +110,13 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     draft.notes.extend(rocketmq::tag_note(&draft, &config));
     rocketmq::write_consumer_example(&mut draft, &config);
 
-    let mut preview = Preview::default();
+    let mut preview = MessagePreview::default();
     match messages::read(&config, &config.outboxes[0], None).await {
         Ok(latest) => preview.add(&config, &config.outboxes[0], latest),
         Err(error) => draft.notes.push(format!("no message can be shown yet: {error:#}.")),
     }
 
-    if matches!(destination, Destination::Handler) {
+    if matches!(destination, ChosenDestination::Handler) {
         push::add_signing_key(&mut draft, folder(file))?;
     }
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
@@ -171,14 +171,14 @@ fn report(
     arguments: &Arguments,
     draft: &Draft,
     config: &Config,
-    preview: &Preview,
-    destination: Destination,
+    preview: &MessagePreview,
+    destination: ChosenDestination,
 ) -> anyhow::Result<Exit> {
     let file = &arguments.config.config;
-    let summary = draft.survey.as_ref().map(|survey| source::Summary::new(config, survey));
+    let summary = draft.survey.as_ref().map(|survey| source::SourceSummary::new(config, survey));
     let outbox = &config.outboxes[0];
     let table = outbox.append_only.as_ref().map_or(outbox.table.as_str(), |it| it.table.as_str());
-    let has_unusable_rows = matches!(destination, Destination::Existing) && preview.has_problems();
+    let has_unusable_rows = matches!(destination, ChosenDestination::Existing) && preview.has_problems();
     let exit = if draft.errors.is_empty() && !has_unusable_rows { Exit::Fine } else { Exit::Findings };
 
     if arguments.json {
@@ -215,9 +215,11 @@ fn report(
     }
 
     let steps = match destination {
-        Destination::New => "consign migrate && consign topology apply && consign doctor && consign run",
-        Destination::Handler => "consign migrate && consign run",
-        Destination::Existing => {
+        ChosenDestination::New => {
+            "consign migrate && consign topology apply && consign doctor && consign run"
+        }
+        ChosenDestination::Handler => "consign migrate && consign run",
+        ChosenDestination::Existing => {
             "consign preview --compare FILE, with a message that your poller has sent. If the poller wraps the payload \
              or adds headers, your consumers cannot use these messages yet.\n\
              Then stop the poller, and run: consign migrate && consign doctor && consign run"

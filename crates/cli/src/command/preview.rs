@@ -29,8 +29,8 @@ use serde_json::json;
 
 use super::usage::{self, Usage, usage};
 use difference::Rules;
-use matching::{Candidates, Comparison};
-use messages::Preview;
+use matching::{MessageIndex, MessagePair};
+use messages::MessagePreview;
 use recorded::Recorded;
 
 /// The number of each topic's last records that are compared.
@@ -84,7 +84,7 @@ async fn preview(arguments: &Arguments) -> anyhow::Result<Exit> {
     if let Some(name) = arguments.outbox.as_ref().filter(|name| !names.contains(name)) {
         return Err(usage(format!("the config has no outbox {name:?}: use one of {names:?}")));
     }
-    let mut preview = Preview::default();
+    let mut preview = MessagePreview::default();
     for outbox in &config.outboxes {
         if arguments.outbox.as_ref().is_none_or(|name| *name == outbox.name) {
             preview.add(&config, outbox, messages::read(&config, outbox, arguments.id.as_deref()).await?);
@@ -118,7 +118,7 @@ async fn preview(arguments: &Arguments) -> anyhow::Result<Exit> {
         None => read_topics(&config, &mut preview).await?,
     };
     let rules = Rules { ignored: &arguments.ignore, is_shape_only: arguments.shape, ..Rules::default() };
-    let candidates = Candidates::new(&preview.messages);
+    let candidates = MessageIndex::new(&preview.messages);
     let comparisons = recorded.iter().map(|old| candidates.compare(old, rules)).collect::<Option<Vec<_>>>();
     let mut comparisons =
         comparisons.context("no event can be published: run `consign preview` for the reason")?;
@@ -145,7 +145,7 @@ async fn preview(arguments: &Arguments) -> anyhow::Result<Exit> {
 }
 
 /// Reads what other producers have last written to the topics of the previewed messages.
-async fn read_topics(config: &Config, preview: &mut Preview) -> anyhow::Result<Vec<Recorded>> {
+async fn read_topics(config: &Config, preview: &mut MessagePreview) -> anyhow::Result<Vec<Recorded>> {
     let routes = preview.latest().into_iter().filter_map(|message| message.route.clone());
     let topics: BTreeSet<_> = routes.map(|route| (route.destination, route.key)).collect();
     let mut recorded = Vec::new();
@@ -174,8 +174,8 @@ async fn read_topics(config: &Config, preview: &mut Preview) -> anyhow::Result<V
 /// Prints the comparisons, with warnings about what they did not cover. The text shows only one comparison for each
 /// event type and set of differing parts.
 fn report(
-    preview: &Preview,
-    comparisons: &[Comparison<'_>],
+    preview: &MessagePreview,
+    comparisons: &[MessagePair<'_>],
     mut warnings: Vec<String>,
     arguments: &Arguments,
 ) -> anyhow::Result<Exit> {
@@ -195,7 +195,7 @@ fn report(
     warnings.extend(comparisons.iter().find_map(|it| it.new.timing.warning(it.old, arguments.shape)));
 
     if arguments.json {
-        let comparisons: Vec<_> = comparisons.iter().map(Comparison::document).collect();
+        let comparisons: Vec<_> = comparisons.iter().map(MessagePair::document).collect();
         output::print_json(
             &json!({ "comparisons": comparisons, "differing": differing, "warnings": warnings }),
         )?;

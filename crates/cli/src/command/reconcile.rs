@@ -24,7 +24,7 @@ use crate::signals;
 
 mod report;
 
-use report::Repaired;
+use report::RepairRow;
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -173,7 +173,7 @@ impl Arguments {
         store: &Store,
         all: &'r [Checked],
         stop: &mut Shutdown,
-    ) -> (Vec<Repaired<'r>>, Option<Exit>) {
+    ) -> (Vec<RepairRow<'r>>, Option<Exit>) {
         let mut plan = reconciler.plan(all);
         let reviewed = tokio::select! {
             reviewed = Box::pin(review_repairs(reconciler, store, &mut plan, &self.allowed)) => reviewed,

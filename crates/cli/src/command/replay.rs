@@ -27,11 +27,11 @@ use serde_json::json;
 
 use crate::actor::ActorArguments;
 use crate::command::usage::{self, usage};
-use crate::pace::{Pace, Rate, parse_rate};
+use crate::pace::{BatchPace, Rate, parse_rate};
 
 pub mod window;
 
-use window::{Key, Window};
+use window::{ReplayWindow, ResumeKey};
 
 /// Number of rows read per query.
 const PAGE: u32 = 5_000;
@@ -53,13 +53,13 @@ pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
     #[command(flatten)]
-    selection: Selection,
+    selection: ReplaySelection,
     /// Maximum rate, such as 50/s or 300/m.
     #[arg(long, value_name = "N/s", default_value = "100/s", value_parser = parse_rate)]
     rate: Rate,
     /// Resume from the key that an interrupted replay printed. The other filters must be the same.
     #[arg(long, value_name = "KEY", value_parser = window::parse_key, conflicts_with_all = ["since", "until"])]
-    after: Option<Key>,
+    after: Option<ResumeKey>,
     /// Print the number of events, their time range and the expected duration, and change nothing.
     #[arg(long)]
     dry_run: bool,
@@ -76,7 +76,7 @@ pub struct Arguments {
 
 /// The filters that select events.
 #[derive(Debug, clap::Args)]
-struct Selection {
+struct ReplaySelection {
     /// Only the event with this id. May be repeated.
     #[arg(long = "id", value_name = "EVENT_ID")]
     ids: Vec<String>,
@@ -103,7 +103,7 @@ struct Selection {
 
 /// A summary of the selected events.
 #[derive(Debug, Default)]
-struct Plan {
+struct ReplayPlan {
     events: u64,
     oldest: Option<String>,
     newest: Option<String>,
@@ -118,7 +118,7 @@ struct Plan {
 
 /// The progress of a replay.
 #[derive(Debug, Default)]
-struct Done {
+struct ReplayProgress {
     replayed: u64,
     /// Selected events that were no longer SENT when their batch ran.
     passed_over: u64,
@@ -154,7 +154,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         return Ok(Exit::Failed);
     };
 
-    let Selection { ids, destination, .. } = &arguments.selection;
+    let ReplaySelection { ids, destination, .. } = &arguments.selection;
     if (plan.events == 0 || !config.publishes()) && ids.is_empty() && destination.is_none() {
         for command in push_replay_commands(&config) {
             output::print_note(format_args!(
@@ -182,7 +182,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 
 impl Arguments {
     fn usage_error(&self) -> Option<String> {
-        let Selection { ids, event_type, aggregate, destination, since, until, .. } = &self.selection;
+        let ReplaySelection { ids, event_type, aggregate, destination, since, until, .. } = &self.selection;
         let dated = since.is_some() || until.is_some() || self.after.is_some();
         let named = event_type.is_some() || aggregate.is_some() || destination.is_some();
         if ids.len() > IDS_MAX {
@@ -198,7 +198,7 @@ impl Arguments {
 }
 
 /// Returns the outbox that `--outbox` names, or else the one whose prefix all ids have, or else the only one.
-fn outbox<'a>(config: &'a Config, selection: &Selection) -> anyhow::Result<&'a OutboxConfig> {
+fn outbox<'a>(config: &'a Config, selection: &ReplaySelection) -> anyhow::Result<&'a OutboxConfig> {
     let mut named = selection.ids.iter().map(|id| OutboxConfig::named_by(&config.outboxes, id));
     let by_ids = named.next().flatten().filter(|first| named.all(|other| other == Some(*first)));
     let name = selection.outbox.as_deref().or(by_ids.map(|outbox| outbox.name.as_str()));
@@ -215,7 +215,7 @@ fn outbox<'a>(config: &'a Config, selection: &Selection) -> anyhow::Result<&'a O
 
 /// Returns why the replay needs `--force`. A consumer's change is named beside any other reason, because the flag
 /// overrides both.
-fn refusal(config: &Config, plan: &Plan) -> Option<String> {
+fn refusal(config: &Config, plan: &ReplayPlan) -> Option<String> {
     let consumer_change = plan.consumer_change.as_ref().map(|reason| {
         format!("{reason}; select only events that were written after the change, or give --force")
     });
@@ -226,7 +226,7 @@ fn refusal(config: &Config, plan: &Plan) -> Option<String> {
 }
 
 /// Returns a refusal if an HTTP call cannot be repeated, or a marker may have been purged.
-fn repeat_refusal(config: &Config, plan: &Plan) -> Option<String> {
+fn repeat_refusal(config: &Config, plan: &ReplayPlan) -> Option<String> {
     if let Some((id, why)) = &plan.withheld {
         return Some(format!(
             "the HTTP call of event {id} {why}; filter with --type or --destination, or give --force to \
@@ -254,11 +254,11 @@ struct Replay {
     pushes: PushReplay,
     changes: ConsumerChanges,
     filter: ReplayFilter,
-    window: Window,
+    window: ReplayWindow,
     /// The position in the table behind which a resumed replay starts.
     after: Option<String>,
     rate: Rate,
-    pace: Pace,
+    pace: BatchPace,
     /// The timestamp column that `--since` and `--until` refer to.
     dated_by: &'static str,
 }
@@ -299,7 +299,7 @@ impl Replay {
             until: Some(window.until.clone()),
         };
 
-        let pace = Pace::new(Some(arguments.rate))?;
+        let pace = BatchPace::new(Some(arguments.rate))?;
         let pushes = PushReplay::open(config, store, &table.name).await?;
         let changes = ConsumerChanges::read(config, store).await?;
         for note in &changes.unchecked {
@@ -322,8 +322,8 @@ impl Replay {
     }
 
     /// Counts the selected events, and in a dry run also their pushes. Returns `None` if a signal interrupted the count.
-    async fn plan(&mut self, config: &Config, is_dry_run: bool) -> anyhow::Result<Option<Plan>> {
-        let mut plan = Plan::default();
+    async fn plan(&mut self, config: &Config, is_dry_run: bool) -> anyhow::Result<Option<ReplayPlan>> {
+        let mut plan = ReplayPlan::default();
         let mut progress = Progress::start();
         let mut after = self.after.clone();
 
@@ -370,8 +370,8 @@ impl Replay {
     }
 
     /// Replays in batches until all events are done or a signal arrives.
-    async fn execute(&mut self, plan: &Plan, audit: &Audit) -> anyhow::Result<Done> {
-        let mut done = Done::default();
+    async fn execute(&mut self, plan: &ReplayPlan, audit: &Audit) -> anyhow::Result<ReplayProgress> {
+        let mut done = ReplayProgress::default();
         let mut progress = Progress::start();
         let mut after = self.after.clone();
 
@@ -408,7 +408,7 @@ impl Replay {
 
     async fn print_plan(
         &self,
-        plan: &Plan,
+        plan: &ReplayPlan,
         refusal: Option<&str>,
         arguments: &Arguments,
     ) -> anyhow::Result<()> {
@@ -452,7 +452,7 @@ impl Replay {
         }
     }
 
-    fn print_result(&self, plan: &Plan, done: &Done, json: bool) -> anyhow::Result<Exit> {
+    fn print_result(&self, plan: &ReplayPlan, done: &ReplayProgress, json: bool) -> anyhow::Result<Exit> {
         if json {
             output::print_json(&json!({
                 "dry_run": false, "events": plan.events, "replayed": done.replayed,
@@ -474,7 +474,7 @@ impl Replay {
     }
 }
 
-fn print_resume_key(done: &Done) {
+fn print_resume_key(done: &ReplayProgress) {
     match &done.key {
         Some(key) => {
             let resume = shell_option("--after", key);
@@ -485,7 +485,7 @@ fn print_resume_key(done: &Done) {
 }
 
 /// Fixes both ends of the range, which excludes the events that are sent while the replay runs.
-async fn fix_window(outbox: &Outbox, selection: &Selection) -> anyhow::Result<Window> {
+async fn fix_window(outbox: &Outbox, selection: &ReplaySelection) -> anyhow::Result<ReplayWindow> {
     let database = outbox.database();
     let from = match &selection.since {
         Some(since) => Some(since.in_database(database).await?),
@@ -505,5 +505,5 @@ async fn fix_window(outbox: &Outbox, selection: &Selection) -> anyhow::Result<Wi
         Some(until) => until.in_database(database).await?,
         None => now,
     };
-    Ok(Window { from, until })
+    Ok(ReplayWindow { from, until })
 }

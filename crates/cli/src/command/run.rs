@@ -43,7 +43,7 @@ use consign_dashboard::{Dashboard, Part, sampler};
 use consign_operations::age;
 use consign_operations::internal::record_baselines;
 use consign_operations::output::Exit;
-use opening::Opened;
+use opening::OpenedStores;
 use relays::Relays;
 
 #[derive(Debug, clap::Args)]
@@ -73,14 +73,14 @@ pub struct RunArguments {
 
 /// Which parts run in this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum ProcessRole {
     /// The relay and the consumers.
     Both,
     Relay,
     Consumers,
 }
 
-impl Role {
+impl ProcessRole {
     pub const fn relays(self) -> bool {
         matches!(self, Self::Both | Self::Relay)
     }
@@ -105,14 +105,14 @@ impl Role {
 /// Runs the relay and the consumers.
 pub async fn run_both(RunArguments { common, until_idle, timeout }: RunArguments) -> anyhow::Result<Exit> {
     if !until_idle {
-        return run(common, Role::Both).await;
+        return run(common, ProcessRole::Both).await;
     }
-    let (config, controls) = load(common, Role::Both)?;
+    let (config, controls) = load(common, ProcessRole::Both)?;
     Box::pin(until_idle::run(&config, controls, timeout)).await
 }
 
 /// Runs the parts of `role` until a signal arrives.
-pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
+pub async fn run(arguments: Arguments, role: ProcessRole) -> anyhow::Result<Exit> {
     let (config, controls) = load(arguments, role)?;
     let dashboard = Arc::new(Dashboard::new(&config, role.part(&config), controls.shutdown.clone()));
     let mut monitoring = JoinSet::new();
@@ -121,7 +121,7 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
 }
 
 /// Loads and checks the config, and starts to watch for signals.
-fn load(arguments: Arguments, role: Role) -> anyhow::Result<(Arc<Config>, Controls)> {
+fn load(arguments: Arguments, role: ProcessRole) -> anyhow::Result<(Arc<Config>, Controls)> {
     let config = Arc::new(arguments.config.load()?);
     check_role(&config, role)?;
     // DATABASE_URL alone makes a valid config, also in the wrong directory.
@@ -144,7 +144,7 @@ fn load(arguments: Arguments, role: Role) -> anyhow::Result<(Arc<Config>, Contro
 /// `before_start` lets `--until-idle` begin its check before any event is handled.
 async fn run_parts(
     config: &Arc<Config>,
-    role: Role,
+    role: ProcessRole,
     controls: Controls,
     dashboard: &Arc<Dashboard>,
     mut monitoring: JoinSet<()>,
@@ -242,17 +242,17 @@ fn needs_samples(dashboard: &Dashboard) -> bool {
     dashboard.is_exported() || supervisor::expects_notifications()
 }
 
-fn check_role(config: &Config, role: Role) -> anyhow::Result<()> {
-    if let Some((name, _)) = config.direct_consumers().next().filter(|_| role == Role::Consumers) {
+fn check_role(config: &Config, role: ProcessRole) -> anyhow::Result<()> {
+    if let Some((name, _)) = config.direct_consumers().next().filter(|_| role == ProcessRole::Consumers) {
         let text = format!("consumer {name:?} has no source, so the relay pushes its events");
         ensure!(config.consumes(), "{text}: use consign run or consign relay");
         tracing::warn!("{text}: also run `consign relay` with this config, or use `consign run`");
     }
 
-    if role == Role::Consumers && config.consumers.is_empty() {
+    if role == ProcessRole::Consumers && config.consumers.is_empty() {
         bail!("the config declares no consumer: add a [[consumer]], or run `consign relay`");
     }
-    let only_consumes = role == Role::Consumers || role == Role::Both && !config.produces();
+    let only_consumes = role == ProcessRole::Consumers || role == ProcessRole::Both && !config.produces();
     if only_consumes && config.own_consumers().next().is_none() {
         bail!(
             "there is nothing to consume: every consumer has external = true, so your service reads its queue; to \
@@ -260,14 +260,14 @@ fn check_role(config: &Config, role: Role) -> anyhow::Result<()> {
         );
     }
 
-    if let (Role::Consumers, Some(outbox)) = (role, config.push_outbox()) {
+    if let (ProcessRole::Consumers, Some(outbox)) = (role, config.push_outbox()) {
         tracing::warn!(
             table = outbox.table,
             "`consign consume` only stores the messages of push_to in the outbox; to send them, also run `consign \
              relay` with this config, or use `consign run`"
         );
     }
-    if role == Role::Relay && config.destinations.is_empty() {
+    if role == ProcessRole::Relay && config.destinations.is_empty() {
         bail!("the config has no destination: add [destination.NAME] and a [[route]]");
     }
     Ok(())
@@ -295,7 +295,7 @@ struct Controls {
 /// Runs one relay per outbox and every configured consumer, and waits for all of them.
 async fn serve(
     config: &Arc<Config>,
-    Opened { store, outbox, inbox }: Opened,
+    OpenedStores { store, outbox, inbox }: OpenedStores,
     broker: &Broker,
     Controls { shutdown, reloads }: Controls,
     dashboard: &Arc<Dashboard>,

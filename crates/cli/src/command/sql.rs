@@ -41,7 +41,7 @@ pub struct Arguments {
     grants: Option<String>,
     /// With --grants: the command that the account runs. `operator` adds the commands that inspect and repair to `run`.
     #[arg(long, value_enum, default_value = "run", requires = "grants")]
-    role: needs::Role,
+    role: needs::AccountRole,
     /// Print one JSON document.
     #[arg(long)]
     json: bool,

@@ -15,7 +15,7 @@ use sqlx::SqlitePool;
 use super::world::{TAP, World};
 
 #[derive(Debug)]
-pub struct Audit {
+pub struct DemoAudit {
     pub orders: i64,
     /// Older orders that `--serve` checked and deleted. The other figures do not include them.
     purged: i64,
@@ -45,7 +45,7 @@ struct Consumed {
     doubled: i64,
 }
 
-impl Audit {
+impl DemoAudit {
     /// Queries the databases after all processes have stopped.
     pub async fn take(world: &World) -> anyhow::Result<Self> {
         let connection = world.connection();

@@ -17,7 +17,7 @@ pub const LOCK_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Current row counts, which show the demo's progress.
 #[derive(Clone, Copy, Debug)]
-pub struct Counts {
+pub struct DemoCounts {
     pub sent: u64,
     /// Events that wait for a relay.
     pub pending: u64,
@@ -27,7 +27,7 @@ pub struct Counts {
     pub applied: u64,
 }
 
-impl Counts {
+impl DemoCounts {
     pub const fn is_drained(self) -> bool {
         self.pending == 0 && self.undelivered == 0
     }
@@ -113,14 +113,14 @@ impl World {
         &self.connection
     }
 
-    pub async fn counts(&self) -> anyhow::Result<Counts> {
+    pub async fn counts(&self) -> anyhow::Result<DemoCounts> {
         let sql = "SELECT (SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'),
                           (SELECT COUNT(*) FROM outbox_event WHERE status IN ('NEW', 'SENDING')),
                           (SELECT COUNT(*) FROM queue.consign_queue_message WHERE queue <> 'tap')
                           + (SELECT COUNT(*) FROM points.consign_parked_delivery),
                           (SELECT COUNT(*) FROM points.consumed_operation WHERE consumer_name = 'points-award')";
         let (sent, pending, undelivered, applied) = sqlx::query_as(sql).fetch_one(&self.connection).await?;
-        Ok(Counts { sent, pending, undelivered, applied })
+        Ok(DemoCounts { sent, pending, undelivered, applied })
     }
 }
 

@@ -50,8 +50,11 @@ impl KafkaConfig {
 pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettings) -> Option<KafkaConfig> {
     let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
     // After an invalid URL, a stand-in lets the groups, routes and consumers be validated too.
-    let login =
-        Login { password_file: raw.password_file, token_file: raw.token_file, mechanism: raw.sasl_mechanism };
+    let login = SaslKeys {
+        password_file: raw.password_file,
+        token_file: raw.token_file,
+        mechanism: raw.sasl_mechanism,
+    };
     let mut connect = read_connection(checker, key, raw.url, login, tls)
         .or_else(|| ConnectOptions::parse(&format!("kafka://{key}")).ok())?;
     if let Some(region) = raw.aws_iam_region {
@@ -88,7 +91,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
 }
 
 /// The unvalidated keys of a SASL login.
-struct Login {
+struct SaslKeys {
     password_file: Option<String>,
     token_file: Option<String>,
     mechanism: String,
@@ -99,7 +102,7 @@ fn read_connection(
     checker: &mut Checker<'_>,
     key: &str,
     url: Option<String>,
-    Login { password_file, token_file, mechanism }: Login,
+    SaslKeys { password_file, token_file, mechanism }: SaslKeys,
     files: TlsFiles,
 ) -> Option<ConnectOptions> {
     let [url_key, password_key, mechanism_key] =

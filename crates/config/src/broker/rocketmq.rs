@@ -200,7 +200,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         read_addresses(checker, &format!("{key}.name_servers"), &raw.name_servers, NAME_SERVER_PORT);
 
     let (url, secure_administration) = if raw.url.is_none() && !raw.name_servers.is_empty() {
-        let login = classic::Login {
+        let login = classic::AccessKeys {
             access_key: raw.access_key,
             secret_key: raw.secret_key,
             password_file: raw.password_file,

@@ -17,7 +17,7 @@ use crate::url::ConnectionUrl;
 use crate::url::dialect::{MYSQL_KEYS, SSL_MODES};
 
 /// How the URLs of one kind of server are written.
-struct Syntax {
+struct UrlSyntax {
     example: &'static str,
     /// All known query parameters.
     keys: &'static [&'static str],
@@ -31,7 +31,7 @@ struct Syntax {
     files: [&'static str; 3],
 }
 
-const MYSQL: Syntax = Syntax {
+const MYSQL: UrlSyntax = UrlSyntax {
     example: "mysql://user@host:3306/database",
     keys: &MYSQL_KEYS,
     listed: 9,
@@ -41,7 +41,7 @@ const MYSQL: Syntax = Syntax {
     files: ["ssl-ca", "ssl-cert", "ssl-key"],
 };
 
-const POSTGRES: Syntax = Syntax {
+const POSTGRES: UrlSyntax = UrlSyntax {
     example: "postgres://user@host:5432/database",
     keys: postgres::Options::PARAMETERS,
     listed: 20,
@@ -164,7 +164,7 @@ pub fn inherit_from_store(shard: &mut ConnectionUrl, home: &ConnectionUrl) {
 
 /// Checks the URL's query, because the driver ignores unknown parameters, and rejects some values without naming the
 /// parameter.
-fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax: &Syntax) {
+fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax: &UrlSyntax) {
     // A query that contains `@` may be the rest of a password.
     let may_print_query = !url.query.iter().any(|(name, value)| name.contains('@') || value.contains('@'));
     for (name, value) in &url.query {
@@ -205,7 +205,7 @@ fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax
     }
 }
 
-fn suggest_replacement(name: &str, Syntax { keys, listed, mode, verified, .. }: &Syntax) -> String {
+fn suggest_replacement(name: &str, UrlSyntax { keys, listed, mode, verified, .. }: &UrlSyntax) -> String {
     let name = name.to_ascii_lowercase().replace('_', "-");
     match nearest_name(&name, keys.iter().copied()) {
         Some(near) => format!("write {near}, or remove it"),

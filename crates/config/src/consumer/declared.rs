@@ -110,7 +110,7 @@ pub fn template(
 
 /// The current comparison version, and the earlier comparisons with which stored markers may have been
 /// written.
-type History = (u32, Vec<EarlierDeclared>);
+type ComparisonHistory = (u32, Vec<EarlierDeclared>);
 
 fn history(
     checker: &mut Checker<'_>,
@@ -118,7 +118,7 @@ fn history(
     version: u64,
     raw: Vec<RawHistory>,
     inbox: &InboxConfig,
-) -> Option<History> {
+) -> Option<ComparisonHistory> {
     let version = checker.within(&format!("{key}.compare_version"), version, 1..=VERSION_MAX);
     let count = raw.len();
     let mut earlier = Vec::new();
@@ -143,7 +143,7 @@ fn with_history_and_guard(
     checker: &mut Checker<'_>,
     key: &str,
     consumer: DeclaredConsumer,
-    (version, earlier): History,
+    (version, earlier): ComparisonHistory,
     guard: Option<DeclaredGuard>,
 ) -> Option<DeclaredConsumer> {
     let consumer = match consumer.with_history(version, earlier) {

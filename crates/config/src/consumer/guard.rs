@@ -17,7 +17,7 @@ const GAP_MAX: u64 = 7 * 86_400;
 const STATE_CHARACTERS_MAX: usize = 64;
 
 #[derive(Clone, Copy)]
-enum Rule {
+enum RuleChoice {
     ApplyIfNewer,
     Sequential,
     Transition,
@@ -30,9 +30,9 @@ pub fn guard(
     raw: RawGuard,
 ) -> Option<(DeclaredGuard, Option<Duration>)> {
     let rules = [
-        ("apply_if_newer", Rule::ApplyIfNewer),
-        ("sequential", Rule::Sequential),
-        ("transition", Rule::Transition),
+        ("apply_if_newer", RuleChoice::ApplyIfNewer),
+        ("sequential", RuleChoice::Sequential),
+        ("transition", RuleChoice::Transition),
     ];
     let rule_key = format!("{key}.rule");
     let example = "rule = \"apply_if_newer\", \"sequential\" or \"transition\"";
@@ -44,9 +44,9 @@ pub fn guard(
     let rule = rule?;
     let word = word?;
     let inapplicable: &[&str] = match rule {
-        Rule::ApplyIfNewer => &["first", "gap_seconds", "state", "allowed"],
-        Rule::Sequential => &["state", "allowed"],
-        Rule::Transition => &["version", "on_reused_version", "first", "gap_seconds"],
+        RuleChoice::ApplyIfNewer => &["first", "gap_seconds", "state", "allowed"],
+        RuleChoice::Sequential => &["state", "allowed"],
+        RuleChoice::Transition => &["version", "on_reused_version", "first", "gap_seconds"],
     };
     checker.forbid(key, inapplicable, &format!("does not apply to rule {word}: remove it"));
     // Only validated here. The caller reads the value.
@@ -58,12 +58,12 @@ pub fn guard(
 
     let version = raw.version.map_or(VersionSource::Header, VersionSource::Binding);
     let (rule, wait) = match rule {
-        Rule::ApplyIfNewer => (DeclaredRule::ApplyIfNewer(version), None),
-        Rule::Sequential => {
+        RuleChoice::ApplyIfNewer => (DeclaredRule::ApplyIfNewer(version), None),
+        RuleChoice::Sequential => {
             let wait = checker.seconds(&format!("{key}.gap_seconds"), raw.gap_seconds, 1..=GAP_MAX);
             (DeclaredRule::Sequential { version, first: raw.first }, Some(wait))
         }
-        Rule::Transition => (read_transition(checker, key, raw.state, &raw.allowed)?, None),
+        RuleChoice::Transition => (read_transition(checker, key, raw.state, &raw.allowed)?, None),
     };
     Some((DeclaredGuard { aggregate: aggregate?, rule }, wait))
 }

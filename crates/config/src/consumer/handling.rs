@@ -7,7 +7,7 @@
 use consign_core::declared::Handling;
 use consign_core::route::DestinationName;
 
-use super::Context;
+use super::ConsumerContext;
 use crate::checker::Checker;
 use crate::raw::{RawCompare, RawConsumer};
 
@@ -24,7 +24,7 @@ pub fn handling(
     checker: &mut Checker<'_>,
     key: &str,
     raw: &mut RawConsumer,
-    context: &Context<'_>,
+    context: &ConsumerContext<'_>,
 ) -> Handling {
     let (handling, unused, why) = if raw.external {
         (Handling::External, NOT_EXTERNAL, "external = true, because your service reads the queue")
@@ -72,7 +72,12 @@ pub fn default_comparison(raw: &mut RawConsumer, handling: &Handling) -> bool {
 }
 
 /// Requires `name` to be an HTTP destination.
-pub fn check_push_destination(checker: &mut Checker<'_>, key: &str, name: &str, context: &Context<'_>) {
+pub fn check_push_destination(
+    checker: &mut Checker<'_>,
+    key: &str,
+    name: &str,
+    context: &ConsumerContext<'_>,
+) {
     checker.known(
         key,
         name,
@@ -85,7 +90,7 @@ pub fn check_push_destination(checker: &mut Checker<'_>, key: &str, name: &str, 
 }
 
 /// Also requires an outbox in the database of `[store]`, because a push is stored in its marker's transaction.
-fn check_push(checker: &mut Checker<'_>, key: &str, name: &str, context: &Context<'_>) {
+fn check_push(checker: &mut Checker<'_>, key: &str, name: &str, context: &ConsumerContext<'_>) {
     check_push_destination(checker, key, name, context);
     if context.outboxes.iter().all(|outbox| outbox.database.is_some()) {
         checker.reject(key, "needs an outbox in the database of [store]: add an [[outbox]] without url");

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use consign::consumer::UnhandledPolicy;
 use consign_core::route::DestinationName;
 
-use super::Context;
+use super::ConsumerContext;
 use crate::checker::Checker;
 use crate::raw::RawConsumer;
 
@@ -20,7 +20,7 @@ pub fn unhandled_name(source: &DestinationName, queue: &str) -> String {
 }
 
 /// Validates each consumer's `events` and rejects consumers that would receive each other's messages.
-pub fn check(checker: &mut Checker<'_>, raw: &[RawConsumer], context: &Context<'_>) {
+pub fn check(checker: &mut Checker<'_>, raw: &[RawConsumer], context: &ConsumerContext<'_>) {
     let mut readers = BTreeMap::<_, Vec<&RawConsumer>>::new();
     for (index, consumer) in raw.iter().enumerate() {
         check_events(checker, &format!("consumer[{index}].events"), consumer);
@@ -106,7 +106,7 @@ fn check_pair(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer, earl
 }
 
 /// Identifies a consumer's queue by broker address and name, because two destinations may share a broker.
-fn queue_identity(consumer: &RawConsumer, context: &Context<'_>) -> Option<(String, String)> {
+fn queue_identity(consumer: &RawConsumer, context: &ConsumerContext<'_>) -> Option<(String, String)> {
     let source = consumer.source.as_ref()?;
     let queue = consumer.queue.clone()?;
     let address =

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use consign_core::route::DestinationName;
 
-use super::Context;
+use super::ConsumerContext;
 use crate::broker::{DestinationConfig, Reads, TYPES};
 use crate::checker::Checker;
 use crate::raw::RawConsumer;
@@ -14,7 +14,7 @@ pub fn source(
     checker: &mut Checker<'_>,
     key: &str,
     raw: &mut RawConsumer,
-    context: &Context<'_>,
+    context: &ConsumerContext<'_>,
 ) -> Option<(DestinationName, String)> {
     let source_key = format!("{key}.source");
     let queue_key = format!("{key}.queue");

@@ -154,8 +154,8 @@ fn map_column(
         return;
     }
     let is_set = match origin {
-        Origin::Column(name) => table.set_column(standard, name),
-        Origin::Expression(sql) => table.set_expression(standard, sql),
+        PartOrigin::Column(name) => table.set_column(standard, name),
+        PartOrigin::Expression(sql) => table.set_expression(standard, sql),
     };
     if !is_set {
         checker.reject(
@@ -166,14 +166,14 @@ fn map_column(
 }
 
 /// Where a part of the message comes from.
-enum Origin {
+enum PartOrigin {
     Column(Identifier),
     Expression(SqlExpression),
 }
 
-fn read_origin(checker: &mut Checker<'_>, key: &str, value: &Value) -> Option<Origin> {
+fn read_origin(checker: &mut Checker<'_>, key: &str, value: &Value) -> Option<PartOrigin> {
     if let Value::String(name) = value {
-        return column(checker, key, name).map(Origin::Column);
+        return column(checker, key, name).map(PartOrigin::Column);
     }
     let Some(sql) =
         value.as_table().filter(|keys| keys.len() == 1).and_then(|keys| keys.get("sql")?.as_str())
@@ -184,7 +184,7 @@ fn read_origin(checker: &mut Checker<'_>, key: &str, value: &Value) -> Option<Or
         );
         return None;
     };
-    checker.valid(key, SqlExpression::new(sql)).map(Origin::Expression)
+    checker.valid(key, SqlExpression::new(sql)).map(PartOrigin::Expression)
 }
 
 fn column(checker: &mut Checker<'_>, key: &str, name: &str) -> Option<Identifier> {
@@ -263,8 +263,8 @@ fn read_header_columns(
 
 fn add_header(checker: &mut Checker<'_>, key: &str, table: &mut SourceTable, header: String, value: &Value) {
     match read_origin(checker, key, value) {
-        Some(Origin::Column(name)) => table.header_columns.push((header, name)),
-        Some(Origin::Expression(sql)) => table.header_expressions.push((header, sql)),
+        Some(PartOrigin::Column(name)) => table.header_columns.push((header, name)),
+        Some(PartOrigin::Expression(sql)) => table.header_expressions.push((header, sql)),
         None => {}
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::renamed;
-use super::shape::{Key, Shape, Shaped};
+use super::shape::{DeclaredKey, Shape, Shaped};
 use crate::raw::Raw;
 
 /// Returns the JSON Schema of the config file. It requires no key, because variables can supply any of them.
@@ -43,7 +43,7 @@ fn schema(shape: &Shape) -> Value {
     }
 }
 
-fn describe_key(key: &Key) -> Value {
+fn describe_key(key: &DeclaredKey) -> Value {
     let mut property = schema(&key.shape);
     property["description"] = key.description().into();
     if let Some(default) = key.shown_default() {

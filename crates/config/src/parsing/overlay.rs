@@ -52,7 +52,7 @@ pub fn apply<'i>(
     base: usize,
 ) -> Vec<Problem> {
     let mut problems = Vec::new();
-    let mut spans = Spans { at: base, end: base + overrides.len() };
+    let mut spans = SpanAllocator { at: base, end: base + overrides.len() };
     for (index, variable) in overrides.iter().enumerate() {
         spans.at = base + index;
         let lacks_url =
@@ -73,14 +73,14 @@ pub fn apply<'i>(
 }
 
 /// Allocates unique spans for values that come from variables.
-struct Spans {
+struct SpanAllocator {
     /// The start of all spans of the current variable.
     at: usize,
     /// The end of the last span from `part`. It only grows, which makes each span unique.
     end: usize,
 }
 
-impl Spans {
+impl SpanAllocator {
     /// Returns the span for the variable's whole value.
     fn whole(&self) -> Range<usize> {
         self.at..self.at
@@ -94,7 +94,7 @@ impl Spans {
 }
 
 /// Parses an integer, boolean, array, table or quoted string as TOML. Anything else is a plain string.
-fn parse_value<'i>(text: &'i str, spans: &mut Spans) -> Spanned<DeValue<'i>> {
+fn parse_value<'i>(text: &'i str, spans: &mut SpanAllocator) -> Spanned<DeValue<'i>> {
     let value = match DeValue::parse(text).map(Spanned::into_inner) {
         Ok(DeValue::Float(_) | DeValue::Datetime(_)) | Err(_) => DeValue::String(text.into()),
         Ok(value) => value,
@@ -103,7 +103,7 @@ fn parse_value<'i>(text: &'i str, spans: &mut Spans) -> Spanned<DeValue<'i>> {
 }
 
 /// Recursively gives every nested value a span that points to its variable.
-fn assign_spans<'i>(value: DeValue<'i>, spans: &mut Spans) -> DeValue<'i> {
+fn assign_spans<'i>(value: DeValue<'i>, spans: &mut SpanAllocator) -> DeValue<'i> {
     let mut part = |value: Spanned<DeValue<'i>>| {
         let span = spans.part();
         Spanned::new(span, assign_spans(value.into_inner(), spans))
@@ -127,7 +127,7 @@ fn set_value<'i>(
     shape: &Shape,
     segments: &[&'i str],
     value: Spanned<DeValue<'i>>,
-    spans: &mut Spans,
+    spans: &mut SpanAllocator,
 ) -> Result<(), String> {
     let Some((&segment, rest)) = segments.split_first() else {
         *target = value;

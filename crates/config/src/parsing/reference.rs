@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::renamed;
-use super::shape::{Key, Shape, Shaped};
+use super::shape::{DeclaredKey, Shape, Shaped};
 use crate::raw::Raw;
 
 /// Returns a Markdown table for each struct of `sections!`, under the struct's path in this crate. Public only for
@@ -61,7 +61,7 @@ fn add_paths(path: &str, shape: &Shape, paths: &mut BTreeSet<String>) {
 }
 
 /// Returns the keys of `shape` and of all tables below it.
-fn list_keys(shape: &Shape) -> Vec<&Key> {
+fn list_keys(shape: &Shape) -> Vec<&DeclaredKey> {
     match shape {
         Shape::Value(_) => Vec::new(),
         Shape::TextOr(inner) | Shape::Named(inner) | Shape::List(inner) => list_keys(inner),
@@ -70,7 +70,7 @@ fn list_keys(shape: &Shape) -> Vec<&Key> {
     }
 }
 
-fn format_row(key: &Key) -> String {
+fn format_row(key: &DeclaredKey) -> String {
     assert!(
         !key.description().is_empty(),
         "the key `{}` of {} needs a doc comment",

@@ -10,7 +10,7 @@ pub enum Shape {
     /// A value, with the text of its JSON Schema.
     Value(&'static str),
     /// A table with known keys.
-    Table(Vec<Key>),
+    Table(Vec<DeclaredKey>),
     /// A table whose valid keys depend on its `type`.
     Typed(Vec<(&'static str, Shape)>),
     /// A string or a table.
@@ -23,7 +23,7 @@ pub enum Shape {
 
 /// A key of a table, as `sections!` declares it.
 #[derive(Clone)]
-pub struct Key {
+pub struct DeclaredKey {
     pub name: &'static str,
     pub shape: Shape,
     /// Null if the key is unset by default.
@@ -33,7 +33,7 @@ pub struct Key {
     pub declared_in: &'static str,
 }
 
-impl Key {
+impl DeclaredKey {
     /// The start of a required key's doc comment, with the space that follows the slashes.
     const REQUIRED: &str = " Required.";
 
@@ -88,8 +88,8 @@ shapes! {
 impl Shape {
     /// Returns the shape of a struct. A destination's last field has the keys that depend on its `type`. The result
     /// is then `Typed`, and each type gets the common fields too.
-    pub fn table(fields: Vec<Key>) -> Self {
-        let [common @ .., Key { shape: Self::Typed(types), .. }] = &fields[..] else {
+    pub fn table(fields: Vec<DeclaredKey>) -> Self {
+        let [common @ .., DeclaredKey { shape: Self::Typed(types), .. }] = &fields[..] else {
             return Self::Table(fields);
         };
         let with_common = |own: &Self| match own {

@@ -1,6 +1,6 @@
 //! Parses the config text and environment overrides, and records the location of every value.
 //!
-//! The result is the raw config and a [`Source`], from which validation gets the line or the variable for each
+//! The result is the raw config and a [`ParsedText`], from which validation gets the line or the variable for each
 //! error. "Source" means the config's text here, and not a source table or a consumer's source.
 
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use super::unknown::{self, Unknown};
 
 /// The locations of all config values. Offsets at or beyond the text's length refer to environment variables.
 #[derive(Debug)]
-pub struct Source<'a> {
+pub struct ParsedText<'a> {
     file: &'a str,
     text: &'a str,
     /// The offset of every line feed in the text.
@@ -30,7 +30,7 @@ pub struct Source<'a> {
     foreign: Vec<Problem>,
 }
 
-impl<'a> Source<'a> {
+impl<'a> ParsedText<'a> {
     /// Parses the text and applies the overrides. Fails on syntax errors, unknown keys and wrong types.
     /// `deserialize` turns the whole tree into a `T`, and reports its problems.
     pub fn read<T: Shaped>(

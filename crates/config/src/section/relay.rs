@@ -34,7 +34,7 @@ pub struct RelayConfig {
 }
 
 #[derive(Clone, Copy)]
-enum Mode {
+enum ModeChoice {
     Competing,
     Ordered,
     Exclusive,
@@ -143,12 +143,16 @@ pub fn check_listen_channel(
 /// Validates `mode` and `on_dead`. Exclusive mode gives `Order::Competing` too, and is told apart by
 /// [`RelayConfig::exclusive`].
 fn read_order(checker: &mut Checker<'_>, raw: &RawRelay) -> Order {
-    let modes = [("competing", Mode::Competing), ("ordered", Mode::Ordered), ("exclusive", Mode::Exclusive)];
+    let modes = [
+        ("competing", ModeChoice::Competing),
+        ("ordered", ModeChoice::Ordered),
+        ("exclusive", ModeChoice::Exclusive),
+    ];
     let heads = [("block", DeadHead::Block), ("skip", DeadHead::Skip)];
     let dead = checker.choice("relay.on_dead", &raw.on_dead, &heads).unwrap_or_default();
     match checker.choice("relay.mode", &raw.mode, &modes) {
-        Some(Mode::Ordered) => Order::PerAggregate { dead },
-        Some(Mode::Competing | Mode::Exclusive) | None => Order::Competing,
+        Some(ModeChoice::Ordered) => Order::PerAggregate { dead },
+        Some(ModeChoice::Competing | ModeChoice::Exclusive) | None => Order::Competing,
     }
 }
 

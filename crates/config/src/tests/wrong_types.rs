@@ -1,7 +1,7 @@
 //! A value of the wrong type is reported in TOML's terms, at every key.
 
 use super::*;
-use crate::parsing::shape::{Key, Shape, Shaped};
+use crate::parsing::shape::{DeclaredKey, Shape, Shaped};
 use crate::raw::Raw;
 
 /// Returns one document per key in `shape`, each setting that key to `value`.
@@ -15,7 +15,7 @@ fn documents(shape: &Shape, value: &str) -> Vec<String> {
         }
         Shape::Table(keys) => keys
             .iter()
-            .flat_map(|Key { name, shape, .. }| {
+            .flat_map(|DeclaredKey { name, shape, .. }| {
                 documents(shape, value).into_iter().map(move |it| format!("{{ {name} = {it} }}"))
             })
             .collect(),

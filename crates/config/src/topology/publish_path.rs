@@ -51,7 +51,7 @@ pub fn is_unreachable(finding: &Finding) -> bool {
 /// Looks up the targets that the destination does not declare. The check of its topology covers the others.
 async fn find_missing_targets(at: At<'_>) -> anyhow::Result<Vec<Finding>> {
     let At { config, name } = at;
-    let destination = config.destinations[name].previewer();
+    let destination = config.destinations[name].internals();
 
     // A *probe* here is a topology with only one queue or topic, whose check reports `missing_code` if that target
     // does not exist. A declared target gets no probe.

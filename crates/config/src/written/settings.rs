@@ -16,7 +16,7 @@ use crate::section::push::direct::is_direct;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts about the config")]
-pub struct Settings {
+pub struct PrivateSettings {
     /// `store.server_connections`.
     pub server_connections: u32,
     /// `inbox.push_outbox`.
@@ -66,7 +66,7 @@ pub struct Settings {
     route_keys: BTreeMap<String, Vec<String>>,
 }
 
-impl Settings {
+impl PrivateSettings {
     /// Copies the settings from `raw`, which each section validates later. Loading fills in `has_each`,
     /// `sets_held_bytes`, `former_names` and `applied` afterwards.
     pub fn of(raw: &Raw) -> Self {
@@ -147,7 +147,7 @@ impl Settings {
 }
 
 impl Config {
-    pub(crate) const fn settings(&self) -> &Settings {
+    pub(crate) const fn settings(&self) -> &PrivateSettings {
         &self.written.settings
     }
 }

@@ -8,9 +8,9 @@ use super::*;
 const SECRET: &str = "0123456789abcdef";
 const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 
-fn gate(keys: &str) -> Gate {
+fn gate(keys: &str) -> AccessGate {
     let text = format!("[store]\nurl = \"sqlite:points.db\"\n[dashboard]\n{keys}");
-    Gate::new(
+    AccessGate::new(
         Config::read("consign.toml", &text, Path::new(""), &Environment::default())
             .unwrap()
             .dashboard
@@ -18,7 +18,7 @@ fn gate(keys: &str) -> Gate {
     )
 }
 
-fn guarded(secret: &str) -> Gate {
+fn guarded(secret: &str) -> AccessGate {
     let mut gate = gate("");
     gate.settings.tokens.push(Token {
         name: "wall".into(),
@@ -56,10 +56,10 @@ fn only_the_exact_bearer_token_is_accepted() {
 async fn an_address_that_guesses_tokens_is_blocked_for_a_minute() {
     let gate = guarded(SECRET);
     for _ in 0..GUESSES.0 {
-        assert_eq!(gate.find_token(HERE, "wrong").err(), Some(Refusal::Unknown));
+        assert_eq!(gate.find_token(HERE, "wrong").err(), Some(AuthRefusal::Unknown));
     }
 
-    assert_eq!(gate.find_token(HERE, SECRET).err(), Some(Refusal::TooManyGuesses));
+    assert_eq!(gate.find_token(HERE, SECRET).err(), Some(AuthRefusal::TooManyGuesses));
     assert!(gate.find_token([127, 0, 0, 2].into(), SECRET).is_ok());
     tokio::time::advance(GUESSES.1).await;
     assert!(gate.find_token(HERE, SECRET).is_ok());
@@ -146,7 +146,7 @@ fn other_hosts_and_origins_are_rejected() {
 
 #[test]
 fn metrics_need_a_token_under_a_name_that_the_public_dns_could_rebind() {
-    let may_scrape = |gate: &Gate, host: &str| {
+    let may_scrape = |gate: &AccessGate, host: &str| {
         let bearer = format!("Bearer {SECRET}");
         let headers = headers(&[("host", host), ("authorization", &bearer), ("x-forwarded-user", "ada")]);
         gate.may_scrape(&gate.identify_visitor(HERE, &headers).unwrap(), HERE, &headers)

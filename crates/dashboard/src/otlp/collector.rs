@@ -19,7 +19,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-use super::variables::{Signal, Target, Variables};
+use super::variables::{ExportTarget, Signal, Variables};
 use crate::lock;
 
 /// The default of OpenTelemetry's own exporters.
@@ -27,7 +27,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 pub struct Collector {
-    target: Target,
+    target: ExportTarget,
     tls: Option<Tls>,
     last_warning: Mutex<Option<Instant>>,
 }
@@ -62,7 +62,7 @@ impl Collector {
     }
 
     async fn request(&self, body: Bytes) -> anyhow::Result<()> {
-        let Target { url, headers, .. } = &self.target;
+        let ExportTarget { url, headers, .. } = &self.target;
         let authority = url.authority().context("the endpoint has no host")?;
         let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
         let mut request = Request::post(format!("{}{query}", url.path()))

@@ -29,7 +29,7 @@ impl Signal {
 }
 
 /// The collector endpoint of one signal.
-pub struct Target {
+pub struct ExportTarget {
     pub url: Uri,
     pub headers: HeaderMap,
     /// A PEM file of trusted certificate authorities.
@@ -68,7 +68,7 @@ impl Variables {
     }
 
     /// Returns `None` if the signal is not exported. Errors never quote values, which may hold a password.
-    pub fn export_target(&self, signal: Signal) -> anyhow::Result<Option<Target>> {
+    pub fn export_target(&self, signal: Signal) -> anyhow::Result<Option<ExportTarget>> {
         if !self.is_exported(signal) {
             return Ok(None);
         }
@@ -102,7 +102,7 @@ impl Variables {
             header.with_context(|| format!("{headers} has a name or a value that is not valid in HTTP"))
         };
         let headers = self.parse_pairs(&headers)?.into_iter().map(header).collect::<anyhow::Result<_>>()?;
-        Ok(Some(Target { url, headers, certificate: self.get(&certificate).map(Into::into) }))
+        Ok(Some(ExportTarget { url, headers, certificate: self.get(&certificate).map(Into::into) }))
     }
 
     fn has_value(&self, name: &str, word: &str) -> bool {
@@ -143,7 +143,7 @@ mod tests {
             });
 
             let targets = Signal::ALL.map(|signal| {
-                let Some(Target { url, headers, .. }) = variables.export_target(signal).unwrap() else {
+                let Some(ExportTarget { url, headers, .. }) = variables.export_target(signal).unwrap() else {
                     return String::new();
                 };
                 headers.iter().fold(url.to_string(), |line, (name, value)| {

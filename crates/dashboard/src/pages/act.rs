@@ -12,14 +12,14 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 
 use super::parts::{Level, actions, date, format_duration, format_number, prose, table, text};
-use super::visit::{Answer, Failure, Visit};
+use super::visit::{PageError, PageResult, Visit};
 use super::{filter, frame};
 use crate::real;
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 
 /// Lists every destination and consumer with its pause, and the button that changes it.
 pub async fn render_pauses(visit: &Visit<'_>) -> Markup {
-    let found = async { Ok::<_, Failure>(pause::list(visit.config, visit.store(None).await?).await?) };
+    let found = async { Ok::<_, PageError>(pause::list(visit.config, visit.store(None).await?).await?) };
     let content = match found.await {
         Ok(Some(pauses)) => pause_table(visit, &pauses),
         Ok(None) => Level::Warning.notice(prose(visit.say(
@@ -87,14 +87,14 @@ fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
 }
 
 /// Handles the form of a Pause or Resume button.
-pub async fn set_paused(visit: &Visit<'_>) -> Answer {
+pub async fn set_paused(visit: &Visit<'_>) -> PageResult {
     let subject = Pausable::ALL.iter().find_map(|kind| Some((*kind, visit.field(kind.word())?)));
     let (Some((kind, name)), Some(action @ ("pause" | "resume"))) = (subject, visit.field("action")) else {
         return Err(incomplete_form(visit));
     };
     pause::set((visit.config, visit.store(None).await?), kind, name, action == "pause", &visit.audit())
         .await?;
-    Ok(Reply::see_other(&format!("{}#pauses", visit.link("flow", &[]))))
+    Ok(HttpReply::see_other(&format!("{}#pauses", visit.link("flow", &[]))))
 }
 
 /// Renders "Retry now" if the event waits for a retry.
@@ -103,7 +103,7 @@ pub async fn retry_one(
     outbox: &OutboxConfig,
     store: &Outbox,
     id: &str,
-) -> Result<Markup, Failure> {
+) -> Result<Markup, PageError> {
     let is_offered = visit.may_act() && store.can_retry(&EventId::stored(id)).await?;
     Ok(html! {
         @if is_offered {
@@ -120,7 +120,7 @@ pub async fn retry_matching(
     visit: &Visit<'_>,
     outbox: &OutboxConfig,
     status: &str,
-) -> Result<Markup, Failure> {
+) -> Result<Markup, PageError> {
     if status != "NEW" || !visit.may_act() || !visit.config.produces() {
         return Ok(html! {});
     }
@@ -138,7 +138,7 @@ pub async fn retry_matching(
 }
 
 /// Handles the forms of `retry_one` and `retry_matching`.
-pub async fn retry(visit: &Visit<'_>) -> Answer {
+pub async fn retry(visit: &Visit<'_>) -> PageResult {
     let chosen = visit.outbox()?;
     let audit = visit.audit();
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
@@ -148,7 +148,7 @@ pub async fn retry(visit: &Visit<'_>) -> Answer {
             let ids = [EventId::stored(id)];
             retry::check(&outbox, &ids[0]).await?;
             retry::now(visit.config, &outbox, &ids, &audit).await?;
-            Ok(Reply::see_other(&visit.link("event", &[("id", id)])))
+            Ok(HttpReply::see_other(&visit.link("event", &[("id", id)])))
         }
         (Some("retry_all"), None) => {
             let criteria = filter::read_criteria(visit, Some(chosen), "NEW").await?;
@@ -169,7 +169,7 @@ pub async fn retry(visit: &Visit<'_>) -> Answer {
     }
 }
 
-pub fn incomplete_form(visit: &Visit<'_>) -> Failure {
+pub fn incomplete_form(visit: &Visit<'_>) -> PageError {
     visit.failure(
         StatusCode::BAD_REQUEST,
         "Nothing was changed, because the form lacks its action or its subject. Reload the page.",

@@ -6,11 +6,11 @@ use maud::html;
 
 use super::frame;
 use super::parts::{ROWS, event_link, local_date, search_link, table, tabs, text};
-use super::visit::{Answer, Visit};
+use super::visit::{PageResult, Visit};
 use crate::HOME;
 
 /// Renders one page of the log of `[store]`, or of the database of the outbox that the request names.
-pub async fn show(visit: &Visit<'_>) -> Answer {
+pub async fn show(visit: &Visit<'_>) -> PageResult {
     let outbox = visit.field("outbox").map(|_| visit.outbox()).transpose()?;
     let store = visit.store(outbox).await?;
     let database = match outbox {

@@ -15,18 +15,18 @@ use super::overview::{format_mean, format_rate};
 use super::parts::{Level, format_number, prose, tabs};
 use super::visit::Visit;
 use crate::history::STEP;
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 use crate::{lock, real};
 
 /// A time range that the user can select: its value in the parameter `range`, its length in seconds, its step
 /// in seconds, and its label in English and in Chinese.
-type Range = (&'static str, u64, u64, [&'static str; 2]);
+type ChartRange = (&'static str, u64, u64, [&'static str; 2]);
 
 /// A longer step gets its point once this many seconds of it have passed, so that a chart of hours does not lag
 /// an hour behind. A shorter step gets its point when it is complete.
 const PARTIAL_STEP_SECONDS_MIN: u64 = 60;
 
-const RANGES: [Range; 5] = [
+const RANGES: [ChartRange; 5] = [
     ("5m", 300, 10, ["5 min", "5 分钟"]),
     ("1h", 3_600, 10, ["1 hour", "1 小时"]),
     ("6h", 21_600, 300, ["6 hours", "6 小时"]),
@@ -36,7 +36,7 @@ const RANGES: [Range; 5] = [
 
 /// How a line's values are computed from the columns of a slot.
 #[derive(Clone, Copy)]
-enum Line {
+enum ChartLine {
     /// A count, divided by the seconds that the slot covers.
     Rate(&'static str),
     /// A value that is shown as stored, such as the highest backlog of the step.
@@ -47,14 +47,14 @@ enum Line {
 
 /// A chart's unit for `charts.js`, its two lines, and its texts. The texts are `[title, first line, second
 /// line]`, in English and then in Chinese.
-type Chart = (&'static str, [Line; 2], [[&'static str; 3]; 2]);
+type Chart = (&'static str, [ChartLine; 2], [[&'static str; 3]; 2]);
 
 #[rustfmt::skip]
 const CHARTS: [Chart; 4] = [
-    ("rate", [Line::Rate("published"), Line::Rate("publish_failed")], [["Published per second", "published", "failed"], ["每秒发布", "已发布", "失败"]]),
-    ("rate", [Line::Rate("applied"), Line::Rate("apply_failed")], [["Applied per second", "applied", "failed"], ["每秒处理", "已处理", "失败"]]),
-    ("count", [Line::Level("waiting"), Line::Level("queued")], [["Backlog", "in outboxes", "in consumers' queues"], ["积压", "发件箱中", "消费者队列中"]]),
-    ("seconds", [Line::Mean("publish_millis", "publish_timed"), Line::Mean("apply_millis", "apply_timed")], [["Mean latency from INSERT", "to publish", "to apply"], ["自写入起的平均延迟", "至发布", "至处理"]]),
+    ("rate", [ChartLine::Rate("published"), ChartLine::Rate("publish_failed")], [["Published per second", "published", "failed"], ["每秒发布", "已发布", "失败"]]),
+    ("rate", [ChartLine::Rate("applied"), ChartLine::Rate("apply_failed")], [["Applied per second", "applied", "failed"], ["每秒处理", "已处理", "失败"]]),
+    ("count", [ChartLine::Level("waiting"), ChartLine::Level("queued")], [["Backlog", "in outboxes", "in consumers' queues"], ["积压", "发件箱中", "消费者队列中"]]),
+    ("seconds", [ChartLine::Mean("publish_millis", "publish_timed"), ChartLine::Mean("apply_millis", "apply_timed")], [["Mean latency from INSERT", "to publish", "to apply"], ["自写入起的平均延迟", "至发布", "至处理"]]),
 ];
 
 /// The columns whose sum over the range is shown above the charts, each with its English and Chinese label.
@@ -67,7 +67,7 @@ const TOTALS: [(&str, [&str; 2]); 5] = [
 ];
 
 /// The slots of the requested range, which is an hour unless the request names another one.
-struct Window {
+struct ChartWindow {
     /// The range's value in the parameter `range`.
     name: &'static str,
     /// The length of each slot, in seconds.
@@ -78,7 +78,7 @@ struct Window {
     now: u64,
 }
 
-impl Window {
+impl ChartWindow {
     fn of(visit: &Visit<'_>) -> Self {
         let (name, length, step, _) =
             *RANGES.iter().find(|(name, ..)| visit.field("range") == Some(*name)).unwrap_or(&RANGES[1]);
@@ -99,19 +99,19 @@ impl Window {
     }
 
     /// Returns a line's value at each of the times; `None` where no process has recorded one.
-    fn line_values(&self, line: Line) -> Vec<Option<f64>> {
+    fn line_values(&self, line: ChartLine) -> Vec<Option<f64>> {
         let value = |time| {
             let at = self.slots.binary_search_by_key(&Duration::from_secs(time), |slot| slot.began).ok()?;
             let numbers: &Numbers = &self.slots[at].numbers;
             let number = |column| numbers.get(column).copied().map(real);
             match line {
-                Line::Rate(column) => {
+                ChartLine::Rate(column) => {
                     // The newest step may be incomplete, so divide by the time that its samples cover so far.
                     let sampled_seconds = (self.now - time).next_multiple_of(STEP.as_secs());
                     Some(number(column)? / real(self.step.min(sampled_seconds)))
                 }
-                Line::Level(column) => number(column),
-                Line::Mean(millis, count) => {
+                ChartLine::Level(column) => number(column),
+                ChartLine::Mean(millis, count) => {
                     Some(number(millis)? / 1000.0 / number(count).filter(|it| *it > 0.0)?)
                 }
             }
@@ -121,14 +121,14 @@ impl Window {
 }
 
 /// Returns the times and the two lines of each chart as JSON. `charts.js` polls this.
-pub fn serve_points(visit: &Visit<'_>) -> Reply {
+pub fn serve_points(visit: &Visit<'_>) -> HttpReply {
     // The background task reads the history table more often while a user watches the charts.
     *lock(&visit.site.dashboard.history.watched) = Some(Instant::now());
-    let window = Window::of(visit);
+    let window = ChartWindow::of(visit);
     let charts = CHARTS.map(|(_, lines, _)| lines.map(|line| window.line_values(line)));
     let points =
         json!({ "step": window.step, "times": window.step_times().collect::<Vec<_>>(), "charts": charts });
-    Reply::new(StatusCode::OK, "application/json", points.to_string())
+    HttpReply::new(StatusCode::OK, "application/json", points.to_string())
 }
 
 /// Renders the overview's history: the range tabs, the totals and the charts, below a warning if the history
@@ -141,7 +141,7 @@ pub fn render_section(visit: &Visit<'_>) -> Markup {
         *lock(&history.watched) = Some(Instant::now());
     }
 
-    let window = Window::of(visit);
+    let window = ChartWindow::of(visit);
     let [read_error, write_error] = lock(&history.errors).clone();
     // After a failed read, keep showing the last copy if it has any data.
     let is_shown = read_error.is_none() || !window.slots.is_empty();
@@ -180,7 +180,7 @@ pub fn render_section(visit: &Visit<'_>) -> Markup {
 }
 
 /// Renders the place for `CHARTS[number]`, and a legend that is also its text alternative.
-fn render_chart(visit: &Visit<'_>, window: &Window, number: usize) -> Markup {
+fn render_chart(visit: &Visit<'_>, window: &ChartWindow, number: usize) -> Markup {
     let (unit, lines, [english, chinese]) = CHARTS[number];
     let [title, names @ ..] = visit.say(english, chinese);
     let empty = visit.say("No data in this range yet.", "此时间范围内还没有数据。");
@@ -191,9 +191,9 @@ fn render_chart(visit: &Visit<'_>, window: &Window, number: usize) -> Markup {
             @for (place, line) in lines.into_iter().enumerate() {
                 @let values = window.line_values(line);
                 @let shown = |value: Option<f64>| match (line, value) {
-                    (Line::Rate(_), Some(value)) => format_rate(value),
-                    (Line::Level(_), Some(value)) => format_number(value),
-                    (Line::Mean(..), _) | (_, None) => format_mean(value),
+                    (ChartLine::Rate(_), Some(value)) => format_rate(value),
+                    (ChartLine::Level(_), Some(value)) => format_number(value),
+                    (ChartLine::Mean(..), _) | (_, None) => format_mean(value),
                 };
                 @let (latest, peak) = (values.last().copied().flatten(), values.iter().flatten().copied().reduce(f64::max));
                 p.legend.quiet {

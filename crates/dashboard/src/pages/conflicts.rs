@@ -13,11 +13,11 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 
 use super::parts::{Level, ROWS, actions_with_note, equivalent_command, event_link, local_date, table, text};
-use super::visit::{Answer, Visit};
+use super::visit::{PageResult, Visit};
 use super::{frame, payload};
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 
-pub async fn list(visit: &Visit<'_>) -> Answer {
+pub async fn list(visit: &Visit<'_>) -> PageResult {
     let filter = ConflictFilter { unresolved_only: true, limit: ROWS, ..ConflictFilter::default() };
     let store = visit.store(None).await?;
     let found = store.inbox(visit.config)?.conflicts(&filter).await;
@@ -44,7 +44,7 @@ pub async fn list(visit: &Visit<'_>) -> Answer {
     Ok(frame::page(visit, visit.say("Conflicts", "冲突"), &content))
 }
 
-pub async fn show(visit: &Visit<'_>) -> Answer {
+pub async fn show(visit: &Visit<'_>) -> PageResult {
     let store = visit.store(None).await?;
     let found = store.inbox(visit.config)?.conflict(visit.parse_subject()?).await?;
     let conflict = found.ok_or_else(|| visit.not_found())?;
@@ -115,7 +115,7 @@ fn compare_payloads(visit: &Visit<'_>, conflict: &ConflictRecord) -> Vec<[Markup
     rows.collect()
 }
 
-pub async fn resolve(visit: &Visit<'_>) -> Answer {
+pub async fn resolve(visit: &Visit<'_>) -> PageResult {
     let id = visit.parse_subject()?;
     let inbox = visit.store(None).await?.inbox(visit.config)?;
     let is_resolved = match visit.field("action") {
@@ -136,7 +136,7 @@ pub async fn resolve(visit: &Visit<'_>) -> Answer {
             "未执行任何操作：它已不再等待处理。",
         ));
     }
-    Ok(Reply::see_other(&conflict_link(visit, id)))
+    Ok(HttpReply::see_other(&conflict_link(visit, id)))
 }
 
 fn conflict_link(visit: &Visit<'_>, id: i64) -> String {

@@ -25,7 +25,7 @@ use super::parts::{
     LONG, Level, actions_with_note, date, equivalent_command, event_link, format_number, letter_link,
     local_date, prose_with_links, search_link, table, text,
 };
-use super::visit::{Answer, Failure, Visit};
+use super::visit::{PageError, PageResult, Visit};
 use super::{events, filter, frame, payload, task};
 
 /// Maximum number of dead letters per page from each outbox and from the consumers, oldest first.
@@ -35,12 +35,12 @@ const PREVIEWED: usize = 3;
 /// Characters to percent-encode, because browsers rewrite line breaks in form values.
 const IN_FORM: &AsciiSet = &CONTROLS.add(b'%');
 
-pub async fn list(visit: &Visit<'_>) -> Answer {
+pub async fn list(visit: &Visit<'_>) -> PageResult {
     render_list(visit, &html! {}).await
 }
 
 /// Renders the DEAD events of all outboxes and the dead deliveries of all consumers, grouped by cause.
-async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
+async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> PageResult {
     let config = visit.config;
     let fields = filter::active_fields(visit);
     // Each letter comes with the time to show: an event's due time, or when a delivery was last seen.
@@ -171,12 +171,12 @@ async fn read_outboxes<'c>(
     outboxes: Vec<&'c OutboxConfig>,
     start: Option<&Position>,
     notes: &mut Vec<String>,
-) -> Result<Vec<(&'c OutboxConfig, Page<FoundEvent, Position>)>, Failure> {
+) -> Result<Vec<(&'c OutboxConfig, Page<FoundEvent, Position>)>, PageError> {
     let is_one_of_several = visit.config.outboxes.len() > 1;
     let read = |outbox| async move {
         let criteria = filter::read_criteria(visit, Some(outbox), "DEAD").await?;
         let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
-        Ok::<_, Failure>(store.find(&criteria, false, start, SHOWN).await)
+        Ok::<_, PageError>(store.find(&criteria, false, start, SHOWN).await)
     };
     let mut pages = Vec::new();
     for (outbox, page) in for_each_outbox(outboxes, read).await {
@@ -198,7 +198,7 @@ fn note_missing_table<T: Default>(
     is_used: bool,
     page: Result<T, StoreError>,
     notes: &mut Vec<String>,
-) -> Result<T, Failure> {
+) -> Result<T, PageError> {
     // `of_half` ignores a missing table if the config does not use that side, outbox or inbox.
     of_half(is_used, page.map_err(Into::into)).or_else(|error| {
         let Some(missing) = missing_schema(&error) else { return Err(error.into()) };
@@ -292,7 +292,7 @@ fn form_value(id: &LetterId) -> String {
     utf8_percent_encode(&id.to_string(), IN_FORM).to_string()
 }
 
-pub async fn show_delivery(visit: &Visit<'_>) -> Answer {
+pub async fn show_delivery(visit: &Visit<'_>) -> PageResult {
     let number = visit.parse_subject()?;
     let found = visit.store(None).await?.inbox(visit.config)?.dead_delivery(number).await?;
     let dead = found.ok_or_else(|| visit.not_found())?;
@@ -321,7 +321,7 @@ pub async fn show_delivery(visit: &Visit<'_>) -> Answer {
 }
 
 /// Handles the form of a group or of a single dead letter. A requeue or discard runs as a background task.
-pub async fn act(visit: &Visit<'_>) -> Answer {
+pub async fn act(visit: &Visit<'_>) -> PageResult {
     let ids: Vec<LetterId> = visit
         .fields("id")
         .map(|id| LetterId::parse_for(visit.config, &percent_decode_str(id).decode_utf8_lossy()))
@@ -340,7 +340,7 @@ pub async fn act(visit: &Visit<'_>) -> Answer {
 }
 
 /// Dry-runs a dead delivery and renders the result.
-async fn dry_run(visit: &Visit<'_>, id: &LetterId) -> Result<Markup, Failure> {
+async fn dry_run(visit: &Visit<'_>, id: &LetterId) -> Result<Markup, PageError> {
     let store = visit.store(None).await?;
     let config = visit.config;
     let letter = find(store, config, id).await?.ok_or_else(|| visit.not_found())?;

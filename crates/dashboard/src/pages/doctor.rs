@@ -15,7 +15,7 @@ use super::frame;
 use super::parts::{Level, equivalent_command, format_duration, prose_with_links, table, text};
 use super::visit::Visit;
 use crate::lock;
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 
 const STALE_AFTER: Duration = Duration::from_mins(1);
 
@@ -29,7 +29,7 @@ pub struct Inspection {
     last: Option<(Instant, Result<Vec<OutboxFinding>, String>)>,
 }
 
-pub fn show(visit: &Visit<'_>) -> Reply {
+pub fn show(visit: &Visit<'_>) -> HttpReply {
     let Inspection { is_running, last, .. } = refresh_inspection(visit, &visit.site.inspection);
     let content = html! {
         @if is_running { p.notice { (visit.say("Checking the servers…", "正在检查各服务器。")) } }

@@ -19,11 +19,11 @@ use super::parts::{
     Level, ROWS, actions, actions_with_note, equivalent_command, event_link, local_date, prose_with_links,
     table, tabs, text,
 };
-use super::visit::{Answer, Failure, Visit};
+use super::visit::{PageError, PageResult, Visit};
 use super::{filter, frame, task};
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 
-pub async fn show(visit: &Visit<'_>) -> Answer {
+pub async fn show(visit: &Visit<'_>) -> PageResult {
     let config = visit.config;
     let chosen = visit.outbox()?;
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
@@ -97,7 +97,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
 pub async fn find_withheld(
     visit: &Visit<'_>,
     letters: &[(Letter, Option<String>)],
-) -> Result<Vec<LetterId>, Failure> {
+) -> Result<Vec<LetterId>, PageError> {
     let config = visit.config;
     let mut found = Vec::new();
     for chosen in config.outboxes.iter().filter(|_| visit.may_act()) {
@@ -137,7 +137,7 @@ pub async fn render_decisions(
     outbox: &OutboxConfig,
     store: &Outbox,
     id: &str,
-) -> Result<Option<Markup>, Failure> {
+) -> Result<Option<Markup>, PageError> {
     let config = visit.config;
     let ids = [EventId::stored(id)];
     if !visit.may_act() || !config.has_effects() {
@@ -190,7 +190,7 @@ pub async fn render_decisions(
 
 /// Handles an operator's decision. `done` records that an in-doubt call was executed, and `undone` that a
 /// duplicate call was dealt with. `renew` requeues with a new idempotency key.
-pub async fn act(visit: &Visit<'_>) -> Answer {
+pub async fn act(visit: &Visit<'_>) -> PageResult {
     let config = visit.config;
     let chosen = visit.outbox()?;
     let id = filter::read_parameter(visit, "id")?.ok_or_else(|| incomplete_form(visit))?;
@@ -200,10 +200,10 @@ pub async fn act(visit: &Visit<'_>) -> Answer {
             let reference = effects::reference(visit.field("reference").unwrap_or_default().trim())?;
             let answer = (&*reference, visit.field("event").map(str::to_owned));
             effects::resolve(config, &outbox, &EventId::stored(id), answer, &visit.audit()).await?;
-            return Ok(Reply::see_other(&visit.link("event", &[("id", id)])));
+            return Ok(HttpReply::see_other(&visit.link("event", &[("id", id)])));
         }
         Some("undone") if outbox.resolve_double(&EventId::stored(id), &visit.audit()).await? => {
-            return Ok(Reply::see_other(&visit.link("effects", &[("outbox", &chosen.name)])));
+            return Ok(HttpReply::see_other(&visit.link("effects", &[("outbox", &chosen.name)])));
         }
         Some("undone") => return Err(visit.not_found()),
         Some("requeue") => Verb::Requeue,

@@ -18,16 +18,16 @@ use consign_socket::internal::lookup;
 use maud::{Markup, html};
 
 use super::parts::{Level, actions, date, equivalent_command, event_link, prose_with_links, table, text};
-use super::visit::{Answer, Failure, Visit};
+use super::visit::{PageError, PageResult, Visit};
 use super::{dead, frame, payload, search};
 use crate::lock;
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 
 /// Rows searched per status. Lower than for `consign trace`, because a page runs two searches.
 pub const DEPTH: u32 = 4000;
 
 /// Renders the trace, followed by the payload and the actions of each outbox row that has this id.
-pub async fn show(visit: &Visit<'_>) -> Answer {
+pub async fn show(visit: &Visit<'_>) -> PageResult {
     let id = requested_id(visit)?;
     let places = open_places(visit).await;
     let mut report = Tracer { places: &places, contents: visit.contents(), depth: DEPTH }.id_or_key(id).await;
@@ -61,7 +61,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
 }
 
 /// Handles the Replay button of a SENT event.
-pub async fn replay(visit: &Visit<'_>) -> Answer {
+pub async fn replay(visit: &Visit<'_>) -> PageResult {
     let id = requested_id(visit)?;
     let outbox = visit.outbox()?;
     let config = visit.config;
@@ -83,10 +83,10 @@ pub async fn replay(visit: &Visit<'_>) -> Answer {
     let replayed = horizon::replay(config, config.inbox.replay_horizon, &outbox, id, &visit.audit()).await?;
     // The trace on the next page shows a push that could not be replayed.
     pushes.replay(&outbox, &[replayed], Some(&visit.audit())).await?;
-    Ok(Reply::see_other(&visit.link("event", &[("id", id)])))
+    Ok(HttpReply::see_other(&visit.link("event", &[("id", id)])))
 }
 
-fn requested_id<'v>(visit: &'v Visit<'_>) -> Result<&'v str, Failure> {
+fn requested_id<'v>(visit: &'v Visit<'_>) -> Result<&'v str, PageError> {
     visit.subject.as_deref().or(visit.field("id")).ok_or_else(|| visit.not_found())
 }
 
@@ -195,7 +195,7 @@ fn render_details(visit: &Visit<'_>, fact: &str) -> Markup {
 }
 
 /// Renders the event's payload and the available actions.
-async fn render_outbox_row(visit: &Visit<'_>, outbox: &OutboxConfig, id: &str) -> Result<Markup, Failure> {
+async fn render_outbox_row(visit: &Visit<'_>, outbox: &OutboxConfig, id: &str) -> Result<Markup, PageError> {
     let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
     let Some(traced) = store.trace(&EventId::stored(id)).await? else { return Ok(html! {}) };
     Ok(html! {

@@ -17,7 +17,7 @@ use maud::{Markup, html};
 use super::parts::{
     Level, equivalent_command, event_link, format_duration, local_date, search_link, table, tabs, text,
 };
-use super::visit::{Answer, Failure, Visit};
+use super::visit::{PageError, PageResult, Visit};
 use super::{filter, frame};
 use crate::lock;
 
@@ -27,7 +27,7 @@ pub const EVENTS: u32 = 25;
 const REASON_SHOWN: usize = 160;
 
 /// Renders one page of an outbox's events, with a tab and a count for each status.
-pub async fn show(visit: &Visit<'_>) -> Answer {
+pub async fn show(visit: &Visit<'_>) -> PageResult {
     let outbox = visit.outbox()?;
     let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
     let mut criteria = filter::read_criteria(visit, Some(outbox), "NEW").await?;
@@ -113,7 +113,7 @@ pub async fn count_by_status(
     visit: &Visit<'_>,
     store: &Outbox,
     criteria: &Criteria,
-) -> Result<Vec<(&'static str, Count)>, Failure> {
+) -> Result<Vec<(&'static str, Count)>, PageError> {
     let mut counts = Vec::new();
     let mut criteria = criteria.clone();
     if of_half(visit.config.produces(), store.has_pending_index().await.map_err(Into::into))? {

@@ -11,7 +11,7 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 
 use super::parts::format_number;
-use super::visit::{Failure, Visit};
+use super::visit::{PageError, Visit};
 use crate::real;
 
 const FIELDS: [&str; 6] = ["type", "destination", "key", "error", "from", "to"];
@@ -28,7 +28,7 @@ pub async fn read_criteria(
     visit: &Visit<'_>,
     outbox: Option<&OutboxConfig>,
     status: &'static str,
-) -> Result<Criteria, Failure> {
+) -> Result<Criteria, PageError> {
     let mut criteria = Criteria::new(status);
     criteria.event_type = read_parameter(visit, "type")?.map(str::to_owned);
     criteria.key = read_parameter(visit, "key")?.map(str::to_owned);
@@ -65,7 +65,7 @@ pub async fn read_criteria(
 }
 
 /// Returns a parameter, or fails if it is too long or has a NUL, which PostgreSQL cannot compare.
-pub fn read_parameter<'v>(visit: &'v Visit<'_>, name: &'static str) -> Result<Option<&'v str>, Failure> {
+pub fn read_parameter<'v>(visit: &'v Visit<'_>, name: &'static str) -> Result<Option<&'v str>, PageError> {
     match visit.field(name) {
         Some(text) if text.contains('\0') || text.chars().count() > LENGTH_MAX => Err(visit.failure(
             StatusCode::BAD_REQUEST,
@@ -77,7 +77,7 @@ pub fn read_parameter<'v>(visit: &'v Visit<'_>, name: &'static str) -> Result<Op
 }
 
 /// Returns the position after which the list continues.
-pub fn read_position(visit: &Visit<'_>) -> Result<Option<Position>, Failure> {
+pub fn read_position(visit: &Visit<'_>) -> Result<Option<Position>, PageError> {
     let Some(due_at) = read_parameter(visit, "due")? else { return Ok(None) };
     Ok(read_parameter(visit, "id")?.map(|id| Position { due_at: due_at.into(), event_id: id.into() }))
 }

@@ -18,11 +18,11 @@ use maud::{Markup, html};
 
 use super::frame;
 use super::parts::{Level, equivalent_command, format_number, prose_with_links, table, tabs, text};
-use super::visit::{Answer, Failure, Visit};
+use super::visit::{PageError, PageResult, Visit};
 use crate::board::Figures;
 use crate::sampler;
 
-pub async fn show(visit: &Visit<'_>) -> Answer {
+pub async fn show(visit: &Visit<'_>) -> PageResult {
     let config = visit.config;
     let partition_tables = render_ordered_outboxes(visit).await;
     let board = &visit.site.dashboard.board;
@@ -164,7 +164,7 @@ async fn render_ordered_outboxes(visit: &Visit<'_>) -> Vec<Markup> {
 }
 
 /// Renders how the relays of an ordered outbox share its partitions, and the aggregates that a DEAD event blocks.
-async fn render_partitions(visit: &Visit<'_>, outbox: &OutboxConfig) -> Result<Markup, Failure> {
+async fn render_partitions(visit: &Visit<'_>, outbox: &OutboxConfig) -> Result<Markup, PageError> {
     let status =
         visit.store(Some(outbox)).await?.order_status(visit.config, outbox).await?.unwrap_or_default();
     let shares = status.relays.iter().map(|share| [text(share.relay.as_str()), html! { (share.partitions) }]);

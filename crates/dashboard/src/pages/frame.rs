@@ -6,13 +6,13 @@ use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
 use super::parts::{Level, format_duration, format_number, prose_with_links, text};
-use super::visit::{Failure, Visit};
+use super::visit::{PageError, Visit};
 use crate::access::AuthMethod;
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 use crate::{VERSION, lock, unix_time};
 
 /// Serves a static asset. Assets need no authentication: they hold no data, and the sign-in page uses them.
-pub fn serve_asset(name: &str) -> Option<Reply> {
+pub fn serve_asset(name: &str) -> Option<HttpReply> {
     let (media_type, content) = match name {
         "style.css" => ("text/css", include_str!("../../assets/style.css")),
         "script.js" => ("text/javascript", include_str!("../../assets/script.js")),
@@ -22,16 +22,16 @@ pub fn serve_asset(name: &str) -> Option<Reply> {
         "icon.svg" => ("image/svg+xml", include_str!("../../assets/icon.svg")),
         _ => return None,
     };
-    Some(Reply::new(StatusCode::OK, media_type, content))
+    Some(HttpReply::new(StatusCode::OK, media_type, content))
 }
 
-pub fn page(visit: &Visit<'_>, title: &str, content: &Markup) -> Reply {
-    Reply::new(StatusCode::OK, "text/html", render_document(visit, title, content))
+pub fn page(visit: &Visit<'_>, title: &str, content: &Markup) -> HttpReply {
+    HttpReply::new(StatusCode::OK, "text/html", render_document(visit, title, content))
 }
 
-pub fn failure(visit: &Visit<'_>, failure: &Failure) -> Reply {
+pub fn failure(visit: &Visit<'_>, failure: &PageError) -> HttpReply {
     let content = Level::Bad.notice(prose_with_links(visit, failure.text.as_str()));
-    Reply::new(
+    HttpReply::new(
         failure.status,
         "text/html",
         render_document(visit, visit.say("Request failed", "未能完成"), &content),

@@ -8,12 +8,12 @@ use maud::html;
 use super::frame;
 use super::parts::Level;
 use super::visit::Visit;
-use crate::access::{Refusal, SESSION, SESSION_COOKIE, sign_session};
-use crate::reply::Reply;
+use crate::access::{AuthRefusal, SESSION, SESSION_COOKIE, sign_session};
+use crate::reply::HttpReply;
 use crate::unix_time;
 
 /// Renders the sign-in page, which replaces any page for an unauthenticated request.
-pub fn render_form(visit: &Visit<'_>, refusal: Refusal) -> Reply {
+pub fn render_form(visit: &Visit<'_>, refusal: AuthRefusal) -> HttpReply {
     let content = html! {
         @if visit.site.gate.settings.tokens.is_empty() {
             p { (visit.say("Open the dashboard through the authenticating proxy.", "请通过负责登录的代理访问。")) }
@@ -26,14 +26,14 @@ pub fn render_form(visit: &Visit<'_>, refusal: Refusal) -> Reply {
             }
         }
     };
-    Reply::refusal(
+    HttpReply::refusal(
         refusal,
         "text/html",
         &frame::render_document(visit, visit.say("Sign in", "登录"), &content),
     )
 }
 
-pub fn sign_in(visit: &Visit<'_>) -> Reply {
+pub fn sign_in(visit: &Visit<'_>) -> HttpReply {
     let gate = &visit.site.gate;
     match gate.find_token(visit.peer, visit.field("token").unwrap_or_default().trim()) {
         Ok(token) => {
@@ -42,13 +42,13 @@ pub fn sign_in(visit: &Visit<'_>) -> Reply {
                 .and_then(|next| next.strip_prefix(visit.site.prefix()))
                 .unwrap_or_default();
             let cookie = visit.cookie(SESSION_COOKIE, &sign_session(token, unix_time() + SESSION), SESSION);
-            Reply::see_other(&visit.link(next, &[])).with_header(SET_COOKIE, &cookie)
+            HttpReply::see_other(&visit.link(next, &[])).with_header(SET_COOKIE, &cookie)
         }
         Err(refusal) => render_form(visit, refusal),
     }
 }
 
-pub fn sign_out(visit: &Visit<'_>) -> Reply {
-    Reply::see_other(&visit.link("", &[]))
+pub fn sign_out(visit: &Visit<'_>) -> HttpReply {
+    HttpReply::see_other(&visit.link("", &[]))
         .with_header(SET_COOKIE, &visit.cookie(SESSION_COOKIE, "", Duration::ZERO))
 }

@@ -23,14 +23,14 @@ use super::visit::Visit;
 use super::{charts, flow, frame, problems, verification};
 use crate::board::Figures;
 use crate::lock;
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 
 /// With many outboxes, the overview shows their total, and this many of those with the oldest pending events.
 const WORST_SHOWN: usize = 5;
 /// An outbox whose oldest pending event is younger than this is not among the worst.
 const WORTH_SHOWING_SECONDS: f64 = 5.0;
 
-pub fn show(visit: &Visit<'_>) -> Reply {
+pub fn show(visit: &Visit<'_>) -> HttpReply {
     let dashboard = &visit.site.dashboard;
     let figures = dashboard.board.figures();
     let reports = lock(&dashboard.verification).clone();
@@ -47,9 +47,9 @@ pub fn show(visit: &Visit<'_>) -> Reply {
 }
 
 /// Returns the page's live values as JSON. They are collected by rendering the page, so the two always agree.
-pub fn serve_live_values(visit: &Visit<'_>) -> Reply {
+pub fn serve_live_values(visit: &Visit<'_>) -> HttpReply {
     show(visit);
-    Reply::new(StatusCode::OK, "application/json", json!(*lock(&visit.live)).to_string())
+    HttpReply::new(StatusCode::OK, "application/json", json!(*lock(&visit.live)).to_string())
 }
 
 fn render_outboxes(visit: &Visit<'_>, figures: &Figures) -> Markup {

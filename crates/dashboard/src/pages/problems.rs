@@ -1,6 +1,6 @@
 //! Renders the problems of `consign status` for the overview, each with a link to the affected records.
 //!
-//! Finding them takes many queries, so pages show a cached result, the [`Sample`]. A request calls [`refresh`],
+//! Finding them takes many queries, so pages show a cached result, the [`ProblemSample`]. A request calls [`refresh`],
 //! which takes a new sample in the background if one is due. Without requests, no query runs.
 
 use std::sync::Arc;
@@ -26,13 +26,13 @@ const OVERDUE_MAX: Duration = Duration::from_secs(30);
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
-pub struct Sample {
+pub struct ProblemSample {
     is_running: bool,
     /// The time at which the next sample is due, and the last one.
     last: Option<(Instant, Arc<Assessment>)>,
 }
 
-impl Sample {
+impl ProblemSample {
     /// Returns the last sample, unless it is too old to show.
     pub fn current(&self) -> Option<Arc<Assessment>> {
         let (due, assessment) = self.last.as_ref()?;
@@ -61,7 +61,7 @@ pub async fn refresh(visit: &Visit<'_>) {
             Err(error) => Assessment::failed(&error),
         };
         let due = Instant::now() + (started.elapsed() * DELAY_FACTOR).clamp(DELAY_MIN, DELAY_MAX);
-        *lock(&shared) = Sample { is_running: false, last: Some((due, Arc::new(assessment))) };
+        *lock(&shared) = ProblemSample { is_running: false, last: Some((due, Arc::new(assessment))) };
     });
     if lock(&visit.site.problems).current().is_none() {
         let _ = timeout(WAIT_MAX, sampling).await;

@@ -15,10 +15,10 @@ use super::parts::{
     Level, ROWS, actions, date, equivalent_command, event_link, format_number, prose_with_links, search_link,
     table, text,
 };
-use super::visit::{Answer, Visit};
+use super::visit::{PageResult, Visit};
 use super::{frame, problems, verification};
 use crate::real;
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 use crate::schedule::RunState;
 
 /// Number of runs shown in a check's history.
@@ -36,7 +36,7 @@ struct ShownRun {
     is_latest: bool,
 }
 
-pub async fn show(visit: &Visit<'_>) -> Answer {
+pub async fn show(visit: &Visit<'_>) -> PageResult {
     if let Some(check) = visit.field("check") {
         return show_check(visit, check).await;
     }
@@ -78,13 +78,13 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
 }
 
 /// Handles the button "Run now".
-pub async fn run(visit: &Visit<'_>) -> Answer {
+pub async fn run(visit: &Visit<'_>) -> PageResult {
     visit.store(None).await?.home.note(&visit.audit(), "reconcile_run", "all checks").await?;
     visit.site.dashboard.schedule.request_run();
-    Ok(Reply::see_other(&visit.link("reconcile", &[])))
+    Ok(HttpReply::see_other(&visit.link("reconcile", &[])))
 }
 
-async fn show_check(visit: &Visit<'_>, check: &str) -> Answer {
+async fn show_check(visit: &Visit<'_>, check: &str) -> PageResult {
     let database = &visit.store(None).await?.home;
     let from: u32 = visit.field("from").and_then(|from| from.parse().ok()).unwrap_or(0);
     let found = database.discrepancies(check, from, ROWS).await?;

@@ -17,23 +17,23 @@ use maud::{Markup, html};
 use super::event::{DEPTH, is_outbox_row, open_places, render_facts};
 use super::events::{self, EVENTS};
 use super::parts::{Level, equivalent_command, prose, tabs, text};
-use super::visit::{Answer, Failure, Visit};
+use super::visit::{PageError, PageResult, Visit};
 use super::{filter, frame};
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 
 /// The results of one kind of search, which may be empty, and whether older events were left out.
-type Section = Result<(Markup, bool), Failure>;
+type Section = Result<(Markup, bool), PageError>;
 
 /// Redirects if the text identifies one record. Otherwise renders the results of every kind of search.
-pub async fn show(visit: &Visit<'_>) -> Answer {
+pub async fn show(visit: &Visit<'_>) -> PageResult {
     let Some(sought) = filter::read_parameter(visit, "q")?.map(str::trim).filter(|sought| !sought.is_empty())
     else {
-        return Ok(Reply::see_other(&visit.link("events", &[])));
+        return Ok(HttpReply::see_other(&visit.link("events", &[])));
     };
     if let Some((page @ ("delivery" | "conflict"), number)) = sought.split_once(':')
         && let Ok(number) = number.parse::<u64>()
     {
-        return Ok(Reply::see_other(&visit.link(&format!("{page}/{number}"), &[])));
+        return Ok(HttpReply::see_other(&visit.link(&format!("{page}/{number}"), &[])));
     }
 
     // Trace the text as an event id or a business key. A single event gets its own page.
@@ -43,7 +43,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     if let Some(first) = report.facts.first().filter(|first| is_outbox_row(first))
         && report.facts.iter().all(|fact| fact.event == first.event)
     {
-        return Ok(Reply::see_other(&visit.link("event", &[("id", &first.event)])));
+        return Ok(HttpReply::see_other(&visit.link("event", &[("id", &first.event)])));
     }
 
     make_readable(&places, &mut report).await;

@@ -12,16 +12,16 @@ use maud::{Markup, html};
 
 use super::frame;
 use super::parts::{Level, letter_link, prose_with_links, table, text};
-use super::visit::{Answer, Failure, Visit};
-use crate::bulk::{End, Task};
+use super::visit::{PageError, PageResult, Visit};
+use crate::bulk::{Task, TaskEnd};
 use crate::lock;
-use crate::reply::Reply;
+use crate::reply::HttpReply;
 
 /// Maximum number of running and finished tasks kept in memory.
 const TASKS_MAX: usize = 16;
 
 /// Starts a task, and redirects to its page. If the list is full, the oldest finished task is dropped.
-pub fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit) -> Answer {
+pub fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit) -> PageResult {
     let mut tasks = lock(&visit.site.tasks);
     if tasks.len() == TASKS_MAX {
         let ended = tasks.iter().position(|task| lock(&task.end).is_some()).ok_or_else(|| {
@@ -34,18 +34,18 @@ pub fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit
         tasks.remove(ended);
     }
     let task = Task::start(Arc::clone(&visit.site.dashboard), verb, letters, audit);
-    let reply = Reply::see_other(&task_link(visit, &task));
+    let reply = HttpReply::see_other(&task_link(visit, &task));
     tasks.push_back(task);
     Ok(reply)
 }
 
 /// Asks the task to stop, and records that in the audit log.
-pub async fn stop(visit: &Visit<'_>) -> Answer {
+pub async fn stop(visit: &Visit<'_>) -> PageResult {
     let task = find_task(visit)?;
     task.is_stopped.store(true, Ordering::Relaxed);
     let subject = task.letters.first().map(ToString::to_string).unwrap_or_default();
     visit.store(None).await?.home.note(&visit.audit(), "task_stop", &subject).await?;
-    Ok(Reply::see_other(&task_link(visit, &task)))
+    Ok(HttpReply::see_other(&task_link(visit, &task)))
 }
 
 pub fn render_running_tasks(visit: &Visit<'_>) -> Markup {
@@ -57,7 +57,7 @@ pub fn render_running_tasks(visit: &Visit<'_>) -> Markup {
 }
 
 /// Renders the task's page, which reloads every two seconds until the task ends.
-pub fn show(visit: &Visit<'_>) -> Answer {
+pub fn show(visit: &Visit<'_>) -> PageResult {
     let task = find_task(visit)?;
     let end = lock(&task.end).clone();
     let lines = lock(&task.lines).clone();
@@ -83,30 +83,30 @@ pub fn show(visit: &Visit<'_>) -> Answer {
 }
 
 /// Renders how the task ended. `refused` of the `total` dead letters that it handled were not changed.
-fn render_result(visit: &Visit<'_>, end: &End, refused: usize, total: usize) -> Markup {
+fn render_result(visit: &Visit<'_>, end: &TaskEnd, refused: usize, total: usize) -> Markup {
     let why = match end {
-        End::Finished if refused > 0 && refused == total => {
+        TaskEnd::Finished if refused > 0 && refused == total => {
             return Level::Bad.notice(visit.say(
                 "No dead letter was changed. The table gives the reasons.",
                 "没有死信被改动，原因见下表。",
             ));
         }
-        End::Finished if refused > 0 => {
+        TaskEnd::Finished if refused > 0 => {
             return Level::Warning.notice(
                 visit
                     .say("Finished, but some dead letters were not changed.", "已完成，但部分死信未作改动。"),
             );
         }
-        End::Finished => return Level::Good.notice(visit.say("Finished.", "已完成。")),
-        End::Stopped => html! { (visit.say("An operator stopped the task.", "有人要求停止。")) },
-        End::DeadAgain(id, reason) => {
+        TaskEnd::Finished => return Level::Good.notice(visit.say("Finished.", "已完成。")),
+        TaskEnd::Stopped => html! { (visit.say("An operator stopped the task.", "有人要求停止。")) },
+        TaskEnd::DeadAgain(id, reason) => {
             html! { (letter_link(visit, id)) (visit.say(" failed again: ", " 再次成为死信：")) (text(reason.as_str())) }
         }
-        End::Waits(id) => html! {
+        TaskEnd::Waits(id) => html! {
             (letter_link(visit, id))
             (visit.say(" has not been processed: it is still failing, or no relay or consumer is running.", " 尚未通过：它仍被拒绝，或没有进程在处理它。"))
         },
-        End::Failed(why) => prose_with_links(visit, why.as_str()),
+        TaskEnd::Failed(why) => prose_with_links(visit, why.as_str()),
     };
     Level::Bad
         .notice(html! { (visit.say("Stopped. The remaining dead letters are unchanged. ", "已停止，其余未作改动。")) (why) })
@@ -116,7 +116,7 @@ fn task_link(visit: &Visit<'_>, task: &Task) -> String {
     visit.link(&format!("task/{}", task.id), &[])
 }
 
-fn find_task(visit: &Visit<'_>) -> Result<Arc<Task>, Failure> {
+fn find_task(visit: &Visit<'_>) -> Result<Arc<Task>, PageError> {
     lock(&visit.site.tasks).iter().find(|task| visit.subject.as_ref() == Some(&task.id)).cloned().ok_or_else(
         || {
             visit.failure(

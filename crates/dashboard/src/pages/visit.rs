@@ -19,8 +19,8 @@ use maud::{Markup, html};
 use percent_encoding::percent_decode_str;
 
 use super::Site;
-use crate::access::{AuthMethod, Refusal, Visitor, find_cookies};
-use crate::reply::Reply;
+use crate::access::{AuthMethod, AuthRefusal, Visitor, find_cookies};
+use crate::reply::HttpReply;
 use crate::{Deployment, HOME, lock, store_of};
 
 /// The name and allowed values of a preference, which a link sets and a cookie stores.
@@ -30,11 +30,11 @@ const LANGUAGE: Preference = ("language", &["en", "zh"]);
 const THEME: Preference = ("theme", &["system", "light", "dark"]);
 const PREFERENCE_LIFETIME: Duration = Duration::from_hours(365 * 24);
 
-pub type Answer = Result<Reply, Failure>;
+pub type PageResult = Result<HttpReply, PageError>;
 
 /// Why a page or action failed.
 #[derive(Debug)]
-pub struct Failure {
+pub struct PageError {
     pub status: StatusCode,
     pub text: String,
 }
@@ -44,7 +44,7 @@ pub struct Visit<'v> {
     pub config: &'v Config,
     pub(super) deployment: &'v Deployment,
     pub peer: IpAddr,
-    pub visitor: Result<Visitor, Refusal>,
+    pub visitor: Result<Visitor, AuthRefusal>,
     /// The first path segment. `subject` is the rest of the path.
     pub page: &'v str,
     pub subject: Option<String>,
@@ -109,12 +109,12 @@ impl<'v> Visit<'v> {
         self.fields(name).next()
     }
 
-    pub fn parse_subject<T: FromStr>(&self) -> Result<T, Failure> {
+    pub fn parse_subject<T: FromStr>(&self) -> Result<T, PageError> {
         self.subject.as_ref().and_then(|subject| subject.parse().ok()).ok_or_else(|| self.not_found())
     }
 
     /// Returns the outbox that the request names, or else the first one.
-    pub fn outbox(&self) -> Result<&'v OutboxConfig, Failure> {
+    pub fn outbox(&self) -> Result<&'v OutboxConfig, PageError> {
         let named = self.field("outbox");
         self.config
             .outboxes
@@ -203,7 +203,7 @@ impl<'v> Visit<'v> {
         }
     }
 
-    pub fn audit_with_note(&self) -> Result<Audit, Failure> {
+    pub fn audit_with_note(&self) -> Result<Audit, PageError> {
         Some(self.audit()).filter(|audit| audit.detail.is_some()).ok_or_else(|| {
             self.failure(
                 StatusCode::BAD_REQUEST,
@@ -215,7 +215,7 @@ impl<'v> Visit<'v> {
     }
 
     /// Returns the store, or fails fast if the database of `outbox` or `[store]` is known to be down.
-    pub async fn store(&self, outbox: Option<&OutboxConfig>) -> Result<&'v Store, Failure> {
+    pub async fn store(&self, outbox: Option<&OutboxConfig>) -> Result<&'v Store, PageError> {
         let dashboard = &self.site.dashboard;
         if lock(&dashboard.outages).contains_key(&outbox.map_or_else(|| HOME.to_owned(), store_of)) {
             return Err(self.failure(
@@ -227,11 +227,11 @@ impl<'v> Visit<'v> {
         Ok(self.deployment.store().await?)
     }
 
-    pub fn failure(&self, status: StatusCode, english: &str, chinese: &str) -> Failure {
-        Failure { status, text: self.say(english, chinese).to_owned() }
+    pub fn failure(&self, status: StatusCode, english: &str, chinese: &str) -> PageError {
+        PageError { status, text: self.say(english, chinese).to_owned() }
     }
 
-    pub fn not_found(&self) -> Failure {
+    pub fn not_found(&self) -> PageError {
         self.failure(StatusCode::NOT_FOUND, "There is no such page or record.", "没有这个页面或记录。")
     }
 }
@@ -244,7 +244,7 @@ fn find_allowed_value((_, words): Preference, word: &str) -> Option<&'static str
     words.iter().copied().find(|known| *known == word)
 }
 
-impl<E: Into<anyhow::Error>> From<E> for Failure {
+impl<E: Into<anyhow::Error>> From<E> for PageError {
     /// Maps database failures, which may be temporary, to 503, and rejected requests to 422.
     fn from(error: E) -> Self {
         let error = error.into();

@@ -21,7 +21,7 @@ const MESSAGE_SIZE: &str = "message-larger-than-packet";
 const PROGRESS_TABLE: &str = "consign_progress";
 
 /// One line of the report, about a consumer, one of its statements, or the shared tables.
-struct Line {
+struct CheckLine {
     subject: String,
     consumer: Option<String>,
     /// The statement's number, starting at 1.
@@ -53,7 +53,7 @@ pub async fn run(config: &Config, json: bool) -> anyhow::Result<Exit> {
 }
 
 /// Returns a line for each consumer and each of its statements, and a last one for the tables that they share.
-async fn check_consumers(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<Line>> {
+async fn check_consumers(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<CheckLine>> {
     let mut lines = Vec::new();
     let shared = inbox.findings().await?;
     let mut topologies: BTreeMap<&DestinationName, Vec<Finding>> = BTreeMap::new();
@@ -81,7 +81,7 @@ async fn check_consumers(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<L
     let findings: Vec<Finding> =
         shared.into_iter().filter(|finding| finding.severity != Severity::Fine).collect();
     let fine = format!("{} and consign's own tables exist", config.inbox.table);
-    lines.push(Line { subject: "tables".into(), consumer: None, statement: None, fine, findings });
+    lines.push(CheckLine { subject: "tables".into(), consumer: None, statement: None, fine, findings });
     Ok(lines)
 }
 
@@ -90,7 +90,7 @@ async fn consumer_line(
     inbox: &Inbox,
     consumer: &ConsumerConfig,
     topology: &[Finding],
-) -> anyhow::Result<Line> {
+) -> anyhow::Result<CheckLine> {
     let declared = &consumer.consumer;
     let columns = declared.compared_columns().into_iter();
     let columns = columns.map(|(name, kind)| Ok(ComparisonColumn { name: Identifier::column(name)?, kind }));
@@ -116,7 +116,7 @@ async fn consumer_line(
         None if consumer.is_external() => ", in your own service".to_owned(),
         None => String::new(),
     };
-    Ok(Line {
+    Ok(CheckLine {
         subject: declared.name().to_owned(),
         consumer: Some(declared.name().to_owned()),
         statement: None,
@@ -175,9 +175,9 @@ fn queue_findings(topology: &[Finding], queue: &str) -> impl Iterator<Item = Fin
     topology.iter().filter(concerns).cloned()
 }
 
-async fn statement_lines(inbox: &Inbox, consumer: &DeclaredConsumer) -> anyhow::Result<Vec<Line>> {
+async fn statement_lines(inbox: &Inbox, consumer: &DeclaredConsumer) -> anyhow::Result<Vec<CheckLine>> {
     let checked = consumer.all_statements().zip(inbox.statement_findings(consumer).await?);
-    let lines = checked.enumerate().map(|(index, ((statement, _), findings))| Line {
+    let lines = checked.enumerate().map(|(index, ((statement, _), findings))| CheckLine {
         subject: format!("{} statement {}", consumer.name(), index + 1),
         consumer: Some(consumer.name().to_owned()),
         statement: Some(index + 1),
@@ -191,7 +191,7 @@ async fn statement_lines(inbox: &Inbox, consumer: &DeclaredConsumer) -> anyhow::
     Ok(lines.collect())
 }
 
-fn print(lines: &[Line], json: bool) -> anyhow::Result<()> {
+fn print(lines: &[CheckLine], json: bool) -> anyhow::Result<()> {
     let findings = || lines.iter().flat_map(|line| &line.findings);
     let errors = findings().filter(|finding| is_error(finding)).count();
     if json {
@@ -218,14 +218,14 @@ fn print(lines: &[Line], json: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn describe_location(line: &Line, finding: &Finding) -> String {
+fn describe_location(line: &CheckLine, finding: &Finding) -> String {
     if line.subject == finding.subject {
         return line.subject.clone();
     }
     format!("{}: {}", line.subject, output::printable(&finding.subject))
 }
 
-fn line_json(line: &Line) -> Value {
+fn line_json(line: &CheckLine) -> Value {
     let findings: Vec<Value> = line
         .findings
         .iter()

@@ -2,7 +2,7 @@
 //!
 //! For `consign dead`, to *decide* a dead letter is to apply the operator's [`Verb`] to it: requeue, discard, or
 //! requeue with a new idempotency key. [`Decider`] changes the database, [`Decisions`] collects and prints the
-//! result for each id, and [`Pace`] enforces `--rate` and watches for Ctrl-C.
+//! result for each id, and [`BatchPace`] enforces `--rate` and watches for Ctrl-C.
 
 use std::collections::HashSet;
 
@@ -13,14 +13,14 @@ use consign_operations::internal::{decide_unforced, list_letters};
 use consign_operations::output::{self, Decisions, Exit, Form, Progress};
 use serde_json::{Map, Value};
 
-use crate::pace::Pace;
+use crate::pace::BatchPace;
 
 /// Number of dead letters read per query.
 const PAGE: u32 = 500;
 
 /// What the operator has asked for.
 #[derive(Clone, Copy)]
-pub struct Action {
+pub struct RequestedChange {
     pub verb: Verb,
     /// Whether `--force` was given.
     pub is_forced: bool,
@@ -28,7 +28,7 @@ pub struct Action {
 
 /// How a bulk operation ended.
 #[derive(Debug, PartialEq, Eq)]
-enum End {
+enum BulkEnd {
     Finished,
     /// A signal arrived.
     Stopped,
@@ -40,20 +40,20 @@ enum End {
 /// Requeues or discards the dead letters with these ids.
 pub async fn decide(
     decider: &Decider<'_>,
-    action: Action,
+    action: RequestedChange,
     ids: &[LetterId],
     form: Form,
-    mut pace: Pace,
+    mut pace: BatchPace,
 ) -> anyhow::Result<Exit> {
     let mut decisions = Decisions::new(form);
-    let mut end = End::Finished;
+    let mut end = BulkEnd::Finished;
     for batch in batches(ids, pace.batch()) {
         if !pace.next(batch.len()).await {
-            end = End::Stopped;
+            end = BulkEnd::Stopped;
             break;
         }
         if !decide_batch(decider, action, batch, &mut decisions).await? {
-            end = End::StoreUnavailable;
+            end = BulkEnd::StoreUnavailable;
             break;
         }
     }
@@ -63,11 +63,11 @@ pub async fn decide(
 /// Requeues or discards up to `limit` dead letters that match the filters.
 pub async fn decide_all(
     decider: &Decider<'_>,
-    action: Action,
+    action: RequestedChange,
     filters: &Filters,
     limit: u64,
     form: Form,
-    mut pace: Pace,
+    mut pace: BatchPace,
 ) -> anyhow::Result<Exit> {
     let mut decisions = Decisions::new(form);
     let mut progress = Progress::start();
@@ -89,21 +89,21 @@ pub async fn decide_all(
         let untried: Vec<LetterId> =
             page.letters.iter().map(Letter::id).filter(|id| !seen.contains(id)).take(remaining).collect();
         if remaining == 0 {
-            break End::Finished;
+            break BulkEnd::Finished;
         }
         if untried.is_empty() {
             // If a full page is dead again after its requeue, the cause has not been fixed.
-            break if page.more { End::DeadAgain } else { End::Finished };
+            break if page.more { BulkEnd::DeadAgain } else { BulkEnd::Finished };
         }
 
         for batch in batches(&untried, pace.batch()) {
             if !pace.next(batch.len()).await {
-                break 'pages End::Stopped;
+                break 'pages BulkEnd::Stopped;
             }
             let is_store_available = decide_batch(decider, action, batch, &mut decisions).await?;
             seen.extend(batch.iter().cloned());
             if !is_store_available {
-                break 'pages End::StoreUnavailable;
+                break 'pages BulkEnd::StoreUnavailable;
             }
             progress.update(|| format!("{} {} so far", action.verb.done(), decisions.count()));
         }
@@ -141,11 +141,11 @@ pub async fn plan(
 /// since later batches would fail too.
 async fn decide_batch(
     decider: &Decider<'_>,
-    action: Action,
+    action: RequestedChange,
     batch: &[LetterId],
     decisions: &mut Decisions,
 ) -> anyhow::Result<bool> {
-    let Action { verb, is_forced } = action;
+    let RequestedChange { verb, is_forced } = action;
     let decided = if is_forced {
         decider.decide(verb, batch).await
     } else {
@@ -185,21 +185,21 @@ fn is_unavailable(error: &anyhow::Error) -> bool {
     })
 }
 
-fn finish(verb: Verb, decisions: Decisions, end: &End) -> anyhow::Result<Exit> {
+fn finish(verb: Verb, decisions: Decisions, end: &BulkEnd) -> anyhow::Result<Exit> {
     let done = verb.done();
     let count = counted(decisions.count(), "dead letter");
     match end {
-        End::Finished => eprintln!("{done} {count}"),
-        End::Stopped => eprintln!("stopped: {done} {count}; the remaining dead letters are unchanged"),
-        End::DeadAgain => {
+        BulkEnd::Finished => eprintln!("{done} {count}"),
+        BulkEnd::Stopped => eprintln!("stopped: {done} {count}; the remaining dead letters are unchanged"),
+        BulkEnd::DeadAgain => {
             eprintln!(
                 "stopped: {done} {count}, but a full page is still or again dead: fix the cause \
                  first"
             );
         }
-        End::StoreUnavailable => eprintln!("stopped: {done} {count}; the database is unavailable"),
+        BulkEnd::StoreUnavailable => eprintln!("stopped: {done} {count}; the database is unavailable"),
     }
-    let finished = *end == End::Finished;
+    let finished = *end == BulkEnd::Finished;
     let exit = decisions.end(done, Map::from_iter([("finished".to_owned(), Value::from(finished))]))?;
     Ok(if finished { exit } else { Exit::Failed })
 }

@@ -10,8 +10,8 @@ use consign_operations::output::{self, Exit, Table};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
-use super::Selection;
-use crate::pace::Pace;
+use super::LetterSelection;
+use crate::pace::BatchPace;
 
 /// Describes the queues that are not known to be empty, and returns whether every broker answered.
 pub async fn list(queues: Vec<DeadQueue<'_>>, notes: &mut Vec<String>) -> (Vec<Value>, bool) {
@@ -55,7 +55,7 @@ pub fn table(rows: &[Value]) -> Option<Table> {
 pub async fn is_selected(
     decider: &Decider<'_>,
     queue: DeadQueue<'_>,
-    selection: &Selection,
+    selection: &LetterSelection,
 ) -> anyhow::Result<bool> {
     // consign's own consumers store their dead letters in the database, so their queue is usually empty.
     if !queue.consumer.is_external() && matches!(queue.depth().await, Ok(0)) {
@@ -76,7 +76,7 @@ pub async fn is_selected(
 pub async fn requeue(
     decider: &Decider<'_>,
     queue: DeadQueue<'_>,
-    selection: &Selection,
+    selection: &LetterSelection,
 ) -> anyhow::Result<Exit> {
     let name = queue.name;
     // Counting first leaves the messages that fail again during the run in the dead-letter queue.
@@ -103,7 +103,7 @@ pub async fn requeue(
         if planned > 0 {
             decider.store.home.note(&decider.audit, "dead_queue_requeue", name).await?;
         }
-        result = move_in_batches(queue, planned, Pace::new(selection.rate)?, &mut moved).await;
+        result = move_in_batches(queue, planned, BatchPace::new(selection.rate)?, &mut moved).await;
         eprintln!("requeued {} from queue {name:?}", counted(moved, "dead letter"));
     }
 
@@ -119,7 +119,7 @@ pub async fn requeue(
 async fn move_in_batches(
     queue: DeadQueue<'_>,
     planned: u64,
-    mut pace: Pace,
+    mut pace: BatchPace,
     moved: &mut u64,
 ) -> anyhow::Result<bool> {
     for start in (0..planned).step_by(pace.batch()) {

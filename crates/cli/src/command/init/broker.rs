@@ -24,16 +24,16 @@ use consign_store::Database;
 
 use super::arguments::{Arguments, DUPLICATES, KINDS};
 use super::destination_keys::{require_connection, write_connection, write_debezium_format};
-use super::draft::{Draft, Mode, Usage, usage};
+use super::draft::{Draft, DraftMode, Usage, usage};
 use super::mode::{self, ORDER_KEEPING_TYPES};
-use super::poller::{self, Broker};
+use super::poller::{self, PollerBroker};
 use super::rocketmq::{self, WITHOUT_PROXY};
 use super::source::PROPERTIES;
 use crate::command::doctor;
 
 /// Where the config sends its events. This decides the next steps that `init` recommends.
 #[derive(Clone, Copy)]
-pub enum Destination {
+pub enum ChosenDestination {
     /// A destination that `init` has declared, and whose objects `consign topology apply` creates.
     New,
     /// A topic, queue or exchange that already has its consumers.
@@ -50,7 +50,7 @@ pub async fn section(
     arguments: &Arguments,
     database: Option<&Database>,
     database_name: &str,
-) -> anyhow::Result<Destination> {
+) -> anyhow::Result<ChosenDestination> {
     if arguments.broker.is_none() && arguments.name_server.is_some() {
         return write_and_check(draft, arguments, database, database_name, WITHOUT_PROXY).await;
     }
@@ -76,21 +76,21 @@ async fn write_and_check(
     database: Option<&Database>,
     database_name: &str,
     given_url: &str,
-) -> anyhow::Result<Destination> {
+) -> anyhow::Result<ChosenDestination> {
     let scheme = draft.resolved(given_url).split(':').next().unwrap_or_default().to_owned();
     reject_unused_flags(draft, arguments, &scheme)?;
     // `None` for HTTP and the embedded queue, which always get a new destination.
-    let broker = Broker::of(&scheme);
+    let broker = PollerBroker::of(&scheme);
     let leader_keeps_order =
         given_url == WITHOUT_PROXY || broker.is_some_and(|it| ORDER_KEEPING_TYPES.contains(&it.kind()));
     mode::section(draft, arguments, leader_keeps_order)?;
     if let Some(broker) = broker
         && poller::section(draft, arguments, database, broker, given_url).await?
     {
-        return Ok(Destination::Existing);
+        return Ok(ChosenDestination::Existing);
     }
     write_new(draft, arguments, given_url, database_name).await?;
-    check_new(draft).await.map(|()| Destination::New)
+    check_new(draft).await.map(|()| ChosenDestination::New)
 }
 
 /// Writes `[destination.main]` for the scheme of the broker's URL, and one route for all events.
@@ -190,7 +190,7 @@ fn write_rabbitmq_topology(draft: &mut Draft, name: &str) {
          # RabbitMQ moves a message here if it is rejected, or after 20 redeliveries.\n\
          dead_letter_queue = {dead}"
     ));
-    if matches!(draft.mode, Mode::Exclusive | Mode::Ordered) {
+    if matches!(draft.mode, DraftMode::Exclusive | DraftMode::Ordered) {
         draft.add(
             "# Two active consumers would reorder the events. The cost: further consumer processes only stand by,\n\
              # and add no throughput. RabbitMQ cannot change this setting once the queue exists.\n\
@@ -206,7 +206,7 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
     let imitates_debezium = is_kafka && draft.debezium.is_some() && arguments.name.is_none();
     let debezium = "Debezium's table with Kafka, and without --name";
     let is_amqp = scheme.starts_with("amqp");
-    let has_topics = Broker::of(scheme).is_some_and(|broker| broker.noun() == "topic");
+    let has_topics = PollerBroker::of(scheme).is_some_and(|broker| broker.noun() == "topic");
 
     let poller = &arguments.poller;
     let route = poller.route.first().map(|(_, name)| name.clone());
@@ -223,7 +223,7 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
         ("--exchange", &poller.exchange, is_amqp, "RabbitMQ"),
         ("--exchange-column", &poller.exchange_column, is_amqp, "RabbitMQ"),
         ("--routing-key", &poller.routing_key, is_amqp, "RabbitMQ"),
-        ("--route", &route, Broker::of(scheme).is_some(), "a broker on a server"),
+        ("--route", &route, PollerBroker::of(scheme).is_some(), "a broker on a server"),
         ("--name", &arguments.name, !is_http, "a broker"),
         ("--name-server", &arguments.name_server, scheme.starts_with("rocketmq"), "RocketMQ"),
         ("--access-key", &arguments.access_key, arguments.broker.is_none(), "--name-server without --broker"),

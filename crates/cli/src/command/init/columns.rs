@@ -13,7 +13,7 @@ use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::{Identifier, OUTBOX_OPTIONAL, OUTBOX_REQUIRED, OutboxMapping};
 
 use super::arguments::Arguments;
-use super::draft::{Draft, Mode, usage};
+use super::draft::{Draft, DraftMode, usage};
 use super::existing::Existing;
 use super::statuses;
 
@@ -91,7 +91,7 @@ pub async fn section(
     // Only exclusive mode needs the order index, so this table was meant to keep its order. Let `mode::section`
     // choose a mode, because the default keeps none.
     if is_consign_table && consign_store::internal::has_order_index(database, mapping).await? {
-        draft.mode = Mode::Undecided;
+        draft.mode = DraftMode::Undecided;
     }
     Ok(errors)
 }

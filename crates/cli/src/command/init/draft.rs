@@ -25,7 +25,7 @@ const ANSWER_MAX: usize = 4096;
 
 /// The relay mode of a draft.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
+pub enum DraftMode {
     /// The config has no `mode`.
     Default,
     /// The table has consign's own layout, and `mode::section` chooses its mode once the destination is known.
@@ -48,7 +48,7 @@ pub struct Draft {
     pub debezium: Option<Vec<Column>>,
     /// Set for a source table: its rows counted by state, and its first message.
     pub survey: Option<SourceSurvey>,
-    pub mode: Mode,
+    pub mode: DraftMode,
     /// Whether a poller's table that gets consign's columns already has a key and a sequence.
     pub has_poller_order: bool,
     /// The PostgreSQL schema that a flag, an answer or the URL names for this service. It can be "none".
@@ -73,7 +73,7 @@ impl Draft {
             unset: BTreeMap::new(),
             debezium: None,
             survey: None,
-            mode: Mode::Default,
+            mode: DraftMode::Default,
             has_poller_order: false,
             schema: None,
             environment,
@@ -83,7 +83,7 @@ impl Draft {
     }
 
     pub fn is_ordered(&self) -> bool {
-        self.mode == Mode::Ordered
+        self.mode == DraftMode::Ordered
     }
 
     /// Appends fixed text. Text from users or servers must go through [`Self::set`] or [`Self::comment`].

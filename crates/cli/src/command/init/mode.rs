@@ -1,6 +1,6 @@
 //! Chooses the relay mode that `consign init` writes, which decides the order of events.
 //!
-//! A new outbox table is [`Mode::Undecided`] until the destination is known. [`section`] then selects:
+//! A new outbox table is [`DraftMode::Undecided`] until the destination is known. [`section`] then selects:
 //!
 //! - ordered mode, if `--ordered yes` or the user's answer asks for it;
 //! - otherwise exclusive mode, if `--ordered` is absent and the destination keeps a leader's order;
@@ -16,8 +16,8 @@ use consign_config::Config;
 use consign_store::SourceTable;
 
 use super::arguments::Arguments;
-use super::broker::Destination;
-use super::draft::{Draft, Mode, Usage};
+use super::broker::ChosenDestination;
+use super::draft::{Draft, DraftMode, Usage};
 
 const HOLD_BACK_QUESTION: &str = "The events of one aggregate, such as an order, arrive in the order of their INSERTs. \
      Must a failed or delayed event also hold back the later ones? That is slower (yes or no)";
@@ -42,14 +42,14 @@ pub const ORDER_KEEPING_TYPES: [&str; 2] = ["kafka", "rabbitmq"];
 /// Writes `[relay]` if the mode is undecided. `leader_keeps_order` says whether exclusive mode would keep the order
 /// with this database and destination.
 pub fn section(draft: &mut Draft, arguments: &Arguments, leader_keeps_order: bool) -> anyhow::Result<()> {
-    if draft.mode != Mode::Undecided {
+    if draft.mode != DraftMode::Undecided {
         return Ok(());
     }
     draft.mode = choose(draft, arguments, leader_keeps_order)?;
     draft.add(match draft.mode {
-        Mode::Exclusive => EXCLUSIVE_SECTION,
-        Mode::Ordered => ORDERED_SECTION,
-        Mode::Default | Mode::Undecided => {
+        DraftMode::Exclusive => EXCLUSIVE_SECTION,
+        DraftMode::Ordered => ORDERED_SECTION,
+        DraftMode::Default | DraftMode::Undecided => {
             "\n# Events are published in no order. docs/guides/ordering.md shows how to keep one."
         }
     });
@@ -80,7 +80,7 @@ pub fn select_for_source_table(
             ))
         );
         draft.text.insert_str(outbox_start, &format!("{ORDERED_SECTION}\n"));
-        draft.mode = Mode::Ordered;
+        draft.mode = DraftMode::Ordered;
     }
     Ok(())
 }
@@ -97,21 +97,21 @@ pub fn select_for_fifo_topic(draft: &mut Draft) {
     if !draft.is_ordered() {
         draft.text = draft.text.replace(&format!("{EXCLUSIVE_SECTION}\n"), "");
         draft.add("\n# A FIFO topic needs ordered mode.\n[relay]\nmode = \"ordered\"");
-        draft.mode = Mode::Ordered;
+        draft.mode = DraftMode::Ordered;
     }
 }
 
 /// Returns the notes about the order of the events in a table with consign's own columns.
-pub fn order_notes(mode: Mode, config: &Config, destination: Destination) -> Vec<String> {
+pub fn order_notes(mode: DraftMode, config: &Config, destination: ChosenDestination) -> Vec<String> {
     const REMEDY: &str = "run init again with --force --ordered yes";
     let exception = match mode {
-        Mode::Default | Mode::Undecided => {
+        DraftMode::Default | DraftMode::Undecided => {
             return vec![format!("events are published in no order. If consumers need one, {REMEDY}.")];
         }
-        Mode::Exclusive => format!(
+        DraftMode::Exclusive => format!(
             "Later events overtake an event that fails or is scheduled for later; to prevent that, {REMEDY}."
         ),
-        Mode::Ordered => HOLD_BACK_NOTE.into(),
+        DraftMode::Ordered => HOLD_BACK_NOTE.into(),
     };
     let mut notes = vec![format!(
         "events with the same aggregate_type and aggregate_id are published in order, provided that the transactions \
@@ -121,22 +121,22 @@ pub fn order_notes(mode: Mode, config: &Config, destination: Destination) -> Vec
     let losses = config.findings.iter().filter(|finding| finding.code == "order-lost");
     notes.extend(losses.map(|finding| format!("{}: {}.", finding.text, finding.fix)));
     let is_rabbitmq = config.destinations.values().any(|it| it.kind() == "rabbitmq");
-    if is_rabbitmq && matches!(destination, Destination::Existing) {
+    if is_rabbitmq && matches!(destination, ChosenDestination::Existing) {
         notes.push("your queues keep the order of events only while each has one active consumer.".into());
     }
     notes
 }
 
-fn choose(draft: &Draft, arguments: &Arguments, leader_keeps_order: bool) -> anyhow::Result<Mode> {
+fn choose(draft: &Draft, arguments: &Arguments, leader_keeps_order: bool) -> anyhow::Result<DraftMode> {
     let (is_ordered, otherwise) = match &arguments.ordered {
-        Some(answer) => (answer == "yes", Mode::Default),
-        None if leader_keeps_order => (confirm(draft, HOLD_BACK_QUESTION, "no")?, Mode::Exclusive),
+        Some(answer) => (answer == "yes", DraftMode::Default),
+        None if leader_keeps_order => (confirm(draft, HOLD_BACK_QUESTION, "no")?, DraftMode::Exclusive),
         None if arguments.push_to.is_some() => {
-            (confirm_push_order(draft, draft.has_poller_order)?, Mode::Default)
+            (confirm_push_order(draft, draft.has_poller_order)?, DraftMode::Default)
         }
-        None => (confirm(draft, ORDER_QUESTION, "yes")?, Mode::Default),
+        None => (confirm(draft, ORDER_QUESTION, "yes")?, DraftMode::Default),
     };
-    Ok(if is_ordered { Mode::Ordered } else { otherwise })
+    Ok(if is_ordered { DraftMode::Ordered } else { otherwise })
 }
 
 fn confirm_push_order(draft: &Draft, has_poller_order: bool) -> anyhow::Result<bool> {

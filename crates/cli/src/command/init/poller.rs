@@ -19,22 +19,22 @@ use consign_store::Database;
 use super::arguments::{Arguments, PollerArguments};
 use super::destination_keys::write_debezium_format;
 use super::draft::{Draft, Usage, usage};
-use objects::Server;
-pub use route::Broker;
-use route::{Route, ask_routing_key, unquote};
-use rows::Rows;
+use objects::ReachedBroker;
+pub use route::PollerBroker;
+use route::{PollerRoute, ask_routing_key, unquote};
+use rows::PollerRows;
 
 /// Writes the poller's destinations and routes. Returns false, and writes nothing, if the table gets a new destination.
 pub async fn section(
     draft: &mut Draft,
     arguments: &Arguments,
     database: Option<&Database>,
-    broker: Broker,
+    broker: PollerBroker,
     url: &str,
 ) -> anyhow::Result<bool> {
     let mut flags = arguments.poller.clone();
     // Debezium's topics follow from the column `aggregatetype`, and `broker` writes that route.
-    let is_debezium = broker == Broker::Kafka && draft.debezium.is_some() && !flags.names_destination();
+    let is_debezium = broker == PollerBroker::Kafka && draft.debezium.is_some() && !flags.names_destination();
     ensure!(
         flags.routing_key.is_none() || flags.names_destination(),
         Usage("--routing-key needs --exchange NAME or --exchange-column COLUMN".into())
@@ -42,11 +42,11 @@ pub async fn section(
     if arguments.name.is_some() || is_debezium {
         return Ok(false);
     }
-    let mut rows = Rows::read(draft, database).await?;
+    let mut rows = PollerRows::read(draft, database).await?;
     // A column with route keys makes the question for the destination unnecessary. On RabbitMQ its name must say
     // that it holds queues, because a routing key still needs an exchange.
     let is_named_by_column = rows.key_column.as_ref().is_some_and(|name| {
-        (broker != Broker::RabbitMq || name.to_lowercase().contains("queue"))
+        (broker != PollerBroker::RabbitMq || name.to_lowercase().contains("queue"))
             && (rows.is_in_use || !rows.keys().is_empty())
     });
     // A table that is in use probably has consumers, so even `--yes` does not give it a new destination.
@@ -55,13 +55,13 @@ pub async fn section(
         return Ok(false);
     }
 
-    if matches!(broker, Broker::Sqs | Broker::Sns) {
+    if matches!(broker, PollerBroker::Sqs | PollerBroker::Sns) {
         // The first segment of the path of the URL is the AWS account.
         let account = draft.resolved(url).split(['/', '?']).nth(3).unwrap_or_default().to_owned();
         rows.strip_aws_addresses(draft, &account);
     }
-    let server = Server::connect(draft, arguments, broker, url).await?;
-    if broker == Broker::RabbitMq && flags.exchange_column.is_none() {
+    let server = ReachedBroker::connect(draft, arguments, broker, url).await?;
+    if broker == PollerBroker::RabbitMq && flags.exchange_column.is_none() {
         flags.exchange_column = exchanges::ask(draft, &flags, &rows, &server).await?;
     }
     if !flags.names_destination() && !is_named_by_column && !ask(draft, &mut flags, &rows, broker)? {
@@ -72,7 +72,7 @@ pub async fn section(
         Some(column) => {
             let routes = exchanges::plan_routes(draft, &flags, &rows, column).await?;
             // The column has become the event type in the draft, so the rows now give other events.
-            rows = Rows::read(draft, database).await?;
+            rows = PollerRows::read(draft, database).await?;
             routes
         }
     };
@@ -89,17 +89,22 @@ pub async fn section(
 }
 
 /// Asks for the destination, and stores the answer in `flags`. Returns false if the user wants a new one.
-fn ask(draft: &Draft, flags: &mut PollerArguments, rows: &Rows<'_>, broker: Broker) -> anyhow::Result<bool> {
+fn ask(
+    draft: &Draft,
+    flags: &mut PollerArguments,
+    rows: &PollerRows<'_>,
+    broker: PollerBroker,
+) -> anyhow::Result<bool> {
     let noun = broker.noun();
     let (forms, exchange_flags) = match (broker, &rows.key_column) {
-        (Broker::RabbitMq, Some(column)) => (
+        (PollerBroker::RabbitMq, Some(column)) => (
             "queue NAME, exchange NAME",
             format!(", --exchange NAME if {column} holds routing keys, or --exchange '' if it names queues"),
         ),
-        (Broker::RabbitMq, None) => {
+        (PollerBroker::RabbitMq, None) => {
             ("queue NAME, exchange NAME", ", or --exchange NAME with --routing-key KEY".into())
         }
-        (Broker::Sqs, _) => ("queue NAME", String::new()),
+        (PollerBroker::Sqs, _) => ("queue NAME", String::new()),
         _ => ("topic NAME", String::new()),
     };
 
@@ -117,7 +122,7 @@ fn ask(draft: &Draft, flags: &mut PollerArguments, rows: &Rows<'_>, broker: Brok
         let name = Some(name.trim().to_owned()).filter(|name| !name.is_empty());
         match (kind, &name) {
             ("new", None) => return Ok(false),
-            ("exchange", Some(_)) if broker == Broker::RabbitMq => flags.exchange = name.map(unquote),
+            ("exchange", Some(_)) if broker == PollerBroker::RabbitMq => flags.exchange = name.map(unquote),
             ("queue", Some(_)) if kind == noun => flags.queue = name,
             ("topic", Some(_)) if kind == noun => flags.topic = name,
             _ => return Err(usage(format!("write {forms}, or new"))),
@@ -130,28 +135,29 @@ fn ask(draft: &Draft, flags: &mut PollerArguments, rows: &Rows<'_>, broker: Brok
 fn plan_routes(
     draft: &Draft,
     flags: &PollerArguments,
-    rows: &Rows<'_>,
-    broker: Broker,
-) -> anyhow::Result<Vec<Route>> {
+    rows: &PollerRows<'_>,
+    broker: PollerBroker,
+) -> anyhow::Result<Vec<PollerRoute>> {
     let common_exchange = flags.exchange.clone().unwrap_or_default();
     let mut routes = Vec::new();
     // `--route TYPE=NAME` gives a route key. On RabbitMQ, the name can also be `exchange:EXCHANGE[/KEY]`.
     for (event_type, name) in &flags.route {
-        let (exchange, key) = match name.strip_prefix("exchange:").filter(|_| broker == Broker::RabbitMq) {
-            None => (common_exchange.as_str(), Some(name.clone())),
-            Some(other) => match other.split_once('/') {
-                Some((exchange, key)) => (exchange, Some(key.into())),
-                None if rows.key_column.is_some() => (other, flags.routing_key.clone()),
-                None => (other, Some(ask_routing_key(draft, flags)?)),
-            },
-        };
-        routes.push(Route { event_type: event_type.clone(), exchange: exchange.into(), key });
+        let (exchange, key) =
+            match name.strip_prefix("exchange:").filter(|_| broker == PollerBroker::RabbitMq) {
+                None => (common_exchange.as_str(), Some(name.clone())),
+                Some(other) => match other.split_once('/') {
+                    Some((exchange, key)) => (exchange, Some(key.into())),
+                    None if rows.key_column.is_some() => (other, flags.routing_key.clone()),
+                    None => (other, Some(ask_routing_key(draft, flags)?)),
+                },
+            };
+        routes.push(PollerRoute { event_type: event_type.clone(), exchange: exchange.into(), key });
     }
 
     // Find the key of the route for all other types. `None` means that each row has its own.
     let key = match flags.common_key() {
         // Add no route for the other types: it would use the default exchange, which reads their keys as queue names.
-        _ if broker == Broker::RabbitMq
+        _ if broker == PollerBroker::RabbitMq
             && flags.exchange.is_none()
             && flags.queue.is_none()
             && !routes.is_empty() =>
@@ -163,6 +169,6 @@ fn plan_routes(
         None if routes.is_empty() => Some(ask_routing_key(draft, flags)?),
         None => return Ok(routes),
     };
-    routes.push(Route { event_type: "*".into(), exchange: common_exchange, key });
+    routes.push(PollerRoute { event_type: "*".into(), exchange: common_exchange, key });
     Ok(routes)
 }

@@ -34,12 +34,12 @@ use super::arguments::Arguments;
 use super::draft::{Draft, Usage, usage};
 use super::existing::Existing;
 pub use content::PROPERTIES;
-use content::{Content, DEBEZIUM};
-use facts::{ALL_ROWS, Facts, MANY_ROWS, Need, Sample, Stop};
-use marker::Marker;
+use content::{DEBEZIUM, MessageColumns};
+use facts::{ALL_ROWS, Facts, GroupQuery, MANY_ROWS, Need, Stop};
+use marker::SentMarker;
 pub use order::order_notes;
 use proposal::Proposal;
-pub use summary::Summary;
+pub use summary::SourceSummary;
 
 /// Writes `[[outbox]]` with its source table. `tables` are the names of all tables in the database.
 pub async fn section(
@@ -124,7 +124,7 @@ async fn add_fact(facts: &mut Facts, need: Need, draft: &Draft, table: &Existing
     Ok(())
 }
 
-async fn read_sample(table: &Existing<'_>, sample: &Sample) -> Result<ValueCounts, StoreError> {
+async fn read_sample(table: &Existing<'_>, sample: &GroupQuery) -> Result<ValueCounts, StoreError> {
     let columns: Vec<&Column> = sample.columns.iter().collect();
     let presence: Vec<&Column> = sample.presence.iter().collect();
     let count = |depth| {
@@ -179,7 +179,12 @@ fn unused<'t>(table: &'t Existing<'_>, used: &[&str]) -> Vec<&'t str> {
     table.column_names().into_iter().filter(|name| !used.contains(name)).collect()
 }
 
-fn write_source_table(draft: &mut Draft, table: &Existing<'_>, content: &Content<'_>, marker: &Marker<'_>) {
+fn write_source_table(
+    draft: &mut Draft,
+    table: &Existing<'_>,
+    content: &MessageColumns<'_>,
+    marker: &SentMarker<'_>,
+) {
     let name = &table.name;
     draft.add("\n# Your table. consign changes none of its columns, and writes only the values below.\n[outbox.source]");
     draft.set("table", name.as_str());
@@ -204,7 +209,7 @@ fn write_source_table(draft: &mut Draft, table: &Existing<'_>, content: &Content
     });
 }
 
-fn write_debezium_table(draft: &mut Draft, table: &Existing<'_>, content: &Content<'_>) {
+fn write_debezium_table(draft: &mut Draft, table: &Existing<'_>, content: &MessageColumns<'_>) {
     draft.add("\n# Debezium's table, unchanged. The relay deletes each row that it has published.\n[outbox.append_only]");
     draft.set("table", table.name.as_str());
     let mut used = Vec::new();

@@ -24,14 +24,14 @@ const MEANINGS: &str = "NEW, SENDING, SENT, DEAD, DISCARDED or ignore";
 
 /// The answers so far.
 #[derive(Default)]
-struct Meanings {
+struct StatusAnswers {
     /// The table's value for each standard status.
     mapped: BTreeMap<&'static str, String>,
     /// The values of rows that the relay never publishes.
     ignored: Vec<String>,
 }
 
-impl Meanings {
+impl StatusAnswers {
     fn add(&mut self, meaning: &str, value: &str) -> anyhow::Result<()> {
         if meaning.eq_ignore_ascii_case("ignore") {
             self.ignored.push(value.into());
@@ -88,7 +88,7 @@ pub async fn map(
     values.extend(column.default.clone().filter(|default| !values.contains(default)));
 
     // Take the meanings from `--status`, then from the values that leave no doubt, and ask about the rest.
-    let mut meanings = Meanings::default();
+    let mut meanings = StatusAnswers::default();
     for (meaning, value) in &arguments.status {
         meanings.add(meaning, value)?;
     }

@@ -15,7 +15,7 @@ use consign_store::Database;
 use consign_store::mapping::{Identifier, OutboxMapping};
 
 use super::arguments::Arguments;
-use super::draft::{Draft, Mode, Usage, usage};
+use super::draft::{Draft, DraftMode, Usage, usage};
 use super::existing::Existing;
 use super::mode;
 use super::{columns, production, schema, source};
@@ -44,7 +44,7 @@ pub async fn section(
         confirm_new_table(draft, arguments, &table, &names)?;
         write_new_table(draft, arguments, &table)?;
         production::sections(draft);
-        draft.mode = Mode::Undecided;
+        draft.mode = DraftMode::Undecided;
         // SQLite has no exclusive mode, whatever the destination.
         if is_file {
             mode::section(draft, arguments, false)?;
@@ -71,7 +71,7 @@ pub async fn section(
     if arguments.add_columns || is_migrated || names_own_column {
         reject_source_flags(arguments, &format!("{} has or gets consign's own columns", table.name))?;
         if arguments.ordered.is_some() || arguments.push_to.is_some() {
-            draft.mode = Mode::Undecided;
+            draft.mode = DraftMode::Undecided;
             if !has("sequence") && arguments.column.iter().all(|(standard, _)| standard != "sequence") {
                 draft.notes.push(
                     "ordered mode sorts this table by created_at, which is not exact. If a column has a serial \

@@ -11,7 +11,7 @@ use consign_config::DestinationConfig;
 use consign_config::internal::delivery_delay;
 use consign_core::event::Event;
 
-use super::difference::{Difference, Rules};
+use super::difference::{PartDifference, Rules};
 use super::recorded::{Recorded, text};
 
 /// The seconds of each level in RocketMQ's default `messageDelayLevel`. A broker lowers a higher level to the last.
@@ -19,14 +19,14 @@ const LEVELS: [u64; 19] =
     [0, 1, 5, 10, 30, 60, 120, 180, 240, 300, 360, 420, 480, 540, 600, 1200, 1800, 3600, 7200];
 
 /// The headers and properties that delay a message, by destination type. Kafka and SNS have none.
-const FIELDS: [(&str, &str, Unit); 7] = [
-    ("rocketmq", "DELAY", Unit::Level),
-    ("rocketmq", "TIMER_DELAY_SEC", Unit::Seconds),
-    ("rocketmq", "TIMER_DELAY_MS", Unit::Millis),
-    ("rocketmq", "TIMER_DELIVER_MS", Unit::UnixMillis),
-    ("rocketmq", "__STARTDELIVERTIME", Unit::UnixMillis),
-    ("rabbitmq", EXCHANGE_DELAY, Unit::Millis),
-    ("sqs", "DelaySeconds", Unit::Seconds),
+const FIELDS: [(&str, &str, DelayUnit); 7] = [
+    ("rocketmq", "DELAY", DelayUnit::Level),
+    ("rocketmq", "TIMER_DELAY_SEC", DelayUnit::Seconds),
+    ("rocketmq", "TIMER_DELAY_MS", DelayUnit::Millis),
+    ("rocketmq", "TIMER_DELIVER_MS", DelayUnit::UnixMillis),
+    ("rocketmq", "__STARTDELIVERTIME", DelayUnit::UnixMillis),
+    ("rabbitmq", EXCHANGE_DELAY, DelayUnit::Millis),
+    ("sqs", "DelaySeconds", DelayUnit::Seconds),
 ];
 /// The header of RabbitMQ's delayed message exchange, which negates the value when it delivers the message.
 const EXCHANGE_DELAY: &str = "x-delay";
@@ -34,7 +34,7 @@ const EXCHANGE_DELAY: &str = "x-delay";
 const GUIDE: &str = "docs/guides/replace-your-poller.md#delayed-messages";
 
 #[derive(Clone, Copy)]
-enum Unit {
+enum DelayUnit {
     Level,
     Seconds,
     Millis,
@@ -63,7 +63,7 @@ impl Timing {
         self.unit_of(name).is_some()
     }
 
-    fn unit_of(self, name: &str) -> Option<Unit> {
+    fn unit_of(self, name: &str) -> Option<DelayUnit> {
         let found = FIELDS.iter().find(|(kind, field, _)| *kind == self.destination_type && *field == name);
         found.map(|(.., unit)| *unit)
     }
@@ -80,12 +80,12 @@ impl Timing {
         let number: i64 = value.parse().ok()?;
         let positive = |number: i64| number.max(0).unsigned_abs();
         Some(match self.unit_of(name)? {
-            Unit::Level => {
+            DelayUnit::Level => {
                 Duration::from_secs(LEVELS[usize::try_from(number).unwrap_or(0).min(LEVELS.len() - 1)])
             }
-            Unit::Seconds => Duration::from_secs(positive(number)),
-            Unit::Millis => Duration::from_millis(number.unsigned_abs()),
-            Unit::UnixMillis => {
+            DelayUnit::Seconds => Duration::from_secs(positive(number)),
+            DelayUnit::Millis => Duration::from_millis(number.unsigned_abs()),
+            DelayUnit::UnixMillis => {
                 Duration::from_millis(positive(number.saturating_sub(self.created_at_micros? / 1000)))
             }
         })
@@ -106,7 +106,7 @@ impl Timing {
 }
 
 /// Returns a difference unless consign delays the message for about as long as the poller did.
-pub fn difference(rules: Rules<'_>, old: &Recorded, new: &WireMessage) -> Option<Difference> {
+pub fn difference(rules: Rules<'_>, old: &Recorded, new: &WireMessage) -> Option<PartDifference> {
     let timing = rules.timing;
     // If the old message has several delay fields, prefer one that is not zero.
     let (name, value) = timing.fields(old).max_by_key(|(_, value)| value != "0")?;
@@ -143,7 +143,7 @@ pub fn difference(rules: Rules<'_>, old: &Recorded, new: &WireMessage) -> Option
     };
 
     let shown = |delay: Option<Duration>| delay.map_or("unknown".into(), |it| format!("{} s", it.as_secs()));
-    Some(Difference {
+    Some(PartDifference {
         part: "delay".into(),
         old: Some(format!("{} ({name} = {value})", shown(old_delay))),
         new: Some(shown(new_delay)),

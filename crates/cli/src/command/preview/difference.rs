@@ -22,7 +22,7 @@ const BROKER_HEADERS: [&str; 6] =
 const PAYLOAD_FIX: &str = "set columns.payload = { sql = \"…\" } in [outbox.source]";
 
 #[derive(Debug)]
-pub struct Difference {
+pub struct PartDifference {
     /// The part of the message, such as `header task` or `body /data/id`. `suggestion` parses this text.
     pub part: String,
     pub old: Option<String>,
@@ -33,7 +33,7 @@ pub struct Difference {
     pub setting: Option<String>,
 }
 
-impl Difference {
+impl PartDifference {
     pub fn is_in_body(&self) -> bool {
         self.part.starts_with("body")
     }
@@ -98,10 +98,10 @@ fn header_fix(name: &str, new: &WireMessage) -> String {
 }
 
 /// Finds out whether the poller puts the same key into another partition.
-fn partition_difference(old: &Recorded, new: &WireMessage) -> Option<Difference> {
+fn partition_difference(old: &Recorded, new: &WireMessage) -> Option<PartDifference> {
     let partition = find(&new.properties, "partition")?;
     let is_comparable = old.address == new.address && old.key.as_ref().and_then(text) == new.key;
-    (is_comparable && old.partition.as_ref()? != partition).then(|| Difference {
+    (is_comparable && old.partition.as_ref()? != partition).then(|| PartDifference {
         part: "partition".into(),
         old: old.partition.clone(),
         new: Some(partition.clone()),
@@ -114,7 +114,7 @@ fn partition_difference(old: &Recorded, new: &WireMessage) -> Option<Difference>
 
 impl Rules<'_> {
     /// Compares the address, key, headers, properties, delay, partition and body, in that order.
-    pub fn differences(self, old: &Recorded, new: &WireMessage) -> Vec<Difference> {
+    pub fn differences(self, old: &Recorded, new: &WireMessage) -> Vec<PartDifference> {
         // The message shows its broker: only RabbitMQ has a delivery mode, and only SQS and SNS have
         // `OTHER_ATTRIBUTES`. On these three a header has a type, so the number 1 differs from the text "1".
         let is_amqp = find(&new.properties, "delivery_mode").is_some();
@@ -122,7 +122,7 @@ impl Rules<'_> {
 
         let mut all = address_differences(old, new, is_amqp);
         let mut add = |part: String, old: &Json, new: Option<&String>, fix: String| {
-            all.push(Difference { part, old: text(old), new: new.cloned(), fix, setting: None });
+            all.push(PartDifference { part, old: text(old), new: new.cloned(), fix, setting: None });
         };
 
         if let Some(key) = old.key.as_ref().filter(|_| !self.ignores("key")) {
@@ -208,7 +208,7 @@ impl Rules<'_> {
 
     /// Returns one difference for each field if both bodies are JSON and neither wraps the other. Otherwise returns
     /// at most one, for the whole body. A body of `None` is a tombstone.
-    fn body_differences(self, old: Option<&[u8]>, new: Option<&[u8]>) -> Vec<Difference> {
+    fn body_differences(self, old: Option<&[u8]>, new: Option<&[u8]>) -> Vec<PartDifference> {
         let parse = |body: Option<&[u8]>| bounded::parse(body?);
         let fix = match (parse(old), parse(new), old) {
             _ if old == new || self.ignores("body") => return Vec::new(),
@@ -246,7 +246,7 @@ impl Rules<'_> {
 
         let shown =
             |body: Option<&[u8]>| body.map(|body| String::from_utf8_lossy(body).trim_end().to_owned());
-        vec![Difference { part: "body".into(), old: shown(old), new: shown(new), fix, setting: None }]
+        vec![PartDifference { part: "body".into(), old: shown(old), new: shown(new), fix, setting: None }]
     }
 
     /// Adds the differences at and below the JSON pointer to `found`. `None` means that a body has no such value.
@@ -255,7 +255,7 @@ impl Rules<'_> {
         pointer: &str,
         old: Option<&Json>,
         new: Option<&Json>,
-        found: &mut Vec<Difference>,
+        found: &mut Vec<PartDifference>,
     ) {
         if old == new || found.len() >= FIELDS_MAX || self.ignores(pointer) {
             return;
@@ -283,7 +283,7 @@ impl Rules<'_> {
             }
             (Some(old), Some(new))
                 if old.kind() == new.kind() && self.may_differ(&text(new).unwrap_or_default()) => {}
-            _ => found.push(Difference {
+            _ => found.push(PartDifference {
                 part: format!("body {pointer}").trim_end().into(),
                 old: old.map(Json::canonical),
                 new: new.map(Json::canonical),
@@ -302,7 +302,7 @@ fn field_with<'j>(outer: &'j Json, inner: &Json) -> Option<&'j str> {
 
 /// Compares where the messages go: the topic, queue, exchange and routing key, as far as the old message shows
 /// them.
-fn address_differences(old: &Recorded, new: &WireMessage, is_amqp: bool) -> Vec<Difference> {
+fn address_differences(old: &Recorded, new: &WireMessage, is_amqp: bool) -> Vec<PartDifference> {
     let mut address = new.address.clone();
     // On RabbitMQ, publishing to a queue means using the default exchange with the queue's name as the routing key.
     if let Some(queue) = find(&new.address, "queue").filter(|_| is_amqp) {
@@ -311,7 +311,7 @@ fn address_differences(old: &Recorded, new: &WireMessage, is_amqp: bool) -> Vec<
     // Behind an exchange or a topic, the queue is only the place where the old message was read.
     let is_forwarded = ["exchange", "topic"].iter().any(|kind| find(&old.address, kind).is_some());
     let compared = old.address.iter().filter(|(kind, _)| *kind != "queue" || !is_forwarded);
-    let differences = compared.filter(|(kind, name)| find(&address, kind) != Some(name)).map(|(kind, name)| Difference {
+    let differences = compared.filter(|(kind, name)| find(&address, kind) != Some(name)).map(|(kind, name)| PartDifference {
         part: (*kind).into(),
         old: Some(format!("{name:?}")),
         new: find(&address, kind).map(|name| format!("{name:?}")),

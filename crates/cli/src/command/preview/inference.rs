@@ -34,7 +34,7 @@ const ARGUMENTS_MAX: usize = 2048;
 
 /// An expression, with its value in each row.
 #[derive(Clone, Debug)]
-pub struct Term {
+pub struct SqlTerm {
     /// The column or field that it reads.
     pub name: String,
     pub sql: String,
@@ -46,10 +46,10 @@ pub struct Term {
 }
 
 /// The SQL for a part of a body.
-enum Piece {
+enum BodySql {
     /// An SQL value or a JSON value.
     Value(String),
-    /// JSON as text, built by concatenation so that the payload keeps its stored form. See [`Term::exact_text`].
+    /// JSON as text, built by concatenation so that the payload keeps its stored form. See [`SqlTerm::exact_text`].
     Exact(String),
 }
 
@@ -68,7 +68,7 @@ pub struct Inferred {
 
 pub struct Inference {
     spelling: Spelling,
-    terms: Vec<Term>,
+    terms: Vec<SqlTerm>,
 }
 
 fn fields(value: &Json) -> &[(String, Json)] {
@@ -105,7 +105,7 @@ fn has_few_digits(text: &str) -> bool {
 
 impl Inference {
     /// Adds the conversions of `terms` between text and JSON, and the payload's fields.
-    pub fn new(spelling: Spelling, mut terms: Vec<Term>) -> Self {
+    pub fn new(spelling: Spelling, mut terms: Vec<SqlTerm>) -> Self {
         let parse = |value: &Json| match value {
             Json::Text(text) => bounded::parse(text.as_bytes()),
             _ => None,
@@ -114,7 +114,7 @@ impl Inference {
             if let Some(values) = term.values.iter().map(parse).collect() {
                 // MySQL's JSON type stores a decimal as a double.
                 let exact_text = (term.is_payload && spelling == Spelling::MySql).then(|| term.sql.clone());
-                terms.push(Term { sql: spelling.json(&term.sql), values, exact_text, ..term });
+                terms.push(SqlTerm { sql: spelling.json(&term.sql), values, exact_text, ..term });
             }
         }
 
@@ -123,7 +123,7 @@ impl Inference {
             for (name, value) in
                 fields(&payload.values[0]).iter().filter(|it| is_plain(&it.0)).take(FIELDS_MAX)
             {
-                terms.push(Term {
+                terms.push(SqlTerm {
                     name: name.clone(),
                     sql: spelling.field(&payload.sql, name, matches!(value, Json::Text(_))),
                     values: values_at(&payload.values, &format!("/{name}")),
@@ -135,7 +135,7 @@ impl Inference {
 
         for term in terms.clone() {
             if let Some(values) = term.values.iter().map(|it| it.number_text().map(Json::Text)).collect() {
-                terms.push(Term { sql: spelling.text(&term.sql), values, exact_text: None, ..term });
+                terms.push(SqlTerm { sql: spelling.text(&term.sql), values, exact_text: None, ..term });
             }
         }
         Self { spelling, terms }
@@ -156,7 +156,7 @@ impl Inference {
     /// Returns the expression for a JSON body. It may leave out fields, which [`Inferred::missing`] lists.
     pub fn infer_body(&self, bodies: &[Json]) -> Option<Inferred> {
         let mut inferred = Inferred::default();
-        let (Piece::Value(sql) | Piece::Exact(sql)) = self.write_value("", bodies, &mut inferred)?;
+        let (BodySql::Value(sql) | BodySql::Exact(sql)) = self.write_value("", bodies, &mut inferred)?;
         inferred.sql = sql;
         // A body without the whole payload may be one of its fields, which the database extracts by parsing.
         inferred.rewrites_numbers |=
@@ -167,7 +167,7 @@ impl Inference {
 
     /// Among the terms that `matches` accepts, prefers one with the same name, and then one with a similar name. A
     /// term with an unrelated name counts only if the values are distinctive.
-    fn find_term(&self, name: &str, values: &[Json], matches: impl Fn(&Term) -> bool) -> Option<&Term> {
+    fn find_term(&self, name: &str, values: &[Json], matches: impl Fn(&SqlTerm) -> bool) -> Option<&SqlTerm> {
         let name = normalize_name(name);
         let is_similar = |own: &str| !name.is_empty() && (own.ends_with(&name) || name.ends_with(own));
         let matching = || self.terms.iter().filter(|term| matches(term));
@@ -179,12 +179,12 @@ impl Inference {
 
     /// Returns the SQL for `values`, which the bodies have at the JSON pointer `pointer`, or `None` if none is
     /// found.
-    fn write_value(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<Piece> {
+    fn write_value(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<BodySql> {
         let name = pointer.rsplit('/').next().unwrap_or_default();
         if let Some(term) = self.find_term(name, values, |term| term.values == values) {
             inferred.has_payload |= term.is_payload;
             return Some(
-                term.exact_text.clone().map_or_else(|| Piece::Value(term.sql.clone()), Piece::Exact),
+                term.exact_text.clone().map_or_else(|| BodySql::Value(term.sql.clone()), BodySql::Exact),
             );
         }
         match &values[0] {
@@ -195,20 +195,20 @@ impl Inference {
                 let items = steps.map(|step| {
                     self.write_value(&format!("{pointer}{step}"), &values_at(values, &step), inferred)
                 });
-                let items: Vec<Piece> = items.collect::<Option<_>>()?;
+                let items: Vec<BodySql> = items.collect::<Option<_>>()?;
                 let items: Vec<String> =
                     items.into_iter().map(|item| self.json_argument(item, inferred)).collect();
-                Some(Piece::Value(self.spelling.array(&items)))
+                Some(BodySql::Value(self.spelling.array(&items)))
             }
-            _ => self.write_with_constant(name, values, inferred).map(Piece::Value),
+            _ => self.write_with_constant(name, values, inferred).map(BodySql::Value),
         }
     }
 
     /// Converts a piece to an argument of the database's JSON functions.
-    fn json_argument(&self, piece: Piece, inferred: &mut Inferred) -> String {
+    fn json_argument(&self, piece: BodySql, inferred: &mut Inferred) -> String {
         match piece {
-            Piece::Value(sql) => sql,
-            Piece::Exact(text) => {
+            BodySql::Value(sql) => sql,
+            BodySql::Exact(text) => {
                 inferred.rewrites_numbers = true;
                 self.spelling.json(&text)
             }
@@ -216,7 +216,7 @@ impl Inference {
     }
 
     /// Builds an object, or adds fields to the payload if the object has all of the payload's.
-    fn write_object(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<Piece> {
+    fn write_object(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<BodySql> {
         // `base` is the payload if the poller only adds fields to it. Then only the added `names` need an
         // expression.
         let is_extended_by = |(part, whole): (&Json, &Json)| {
@@ -243,7 +243,7 @@ impl Inference {
             let pointer = format!("{pointer}{step}");
             let had_payload = inferred.has_payload;
             match self.write_value(&pointer, &values_at(values, &step), inferred) {
-                Some(Piece::Exact(text)) if base.is_none() && exact_start.is_none() => {
+                Some(BodySql::Exact(text)) if base.is_none() && exact_start.is_none() => {
                     exact_start =
                         Some(format!("{}, {text}", literal(&format!("{{{}: ", serde_json::json!(name)))?));
                 }
@@ -260,13 +260,13 @@ impl Inference {
         if let Some(start) = exact_start {
             // Append the other fields as text. `SUBSTRING` removes the opening brace of their object.
             let rest = if items.is_empty() { "'}'".into() } else { format!("', ', SUBSTRING({object}, 2)") };
-            return Some(Piece::Exact(self.spelling.concat(&start, &rest)));
+            return Some(BodySql::Exact(self.spelling.concat(&start, &rest)));
         }
 
-        let Some(base) = base else { return Some(Piece::Value(object)) };
+        let Some(base) = base else { return Some(BodySql::Value(object)) };
         inferred.rewrites_numbers |= base.exact_text.is_some();
         inferred.has_payload = true;
-        Some(Piece::Value(if items.is_empty() {
+        Some(BodySql::Value(if items.is_empty() {
             base.sql.clone()
         } else {
             self.spelling.merge(&base.sql, &object)
@@ -304,7 +304,7 @@ impl Inference {
 }
 
 /// Returns the literal that precedes the term's value in each of `values`. It must end in a separator.
-fn common_prefix(term: &Term, values: &[Json]) -> Option<String> {
+fn common_prefix(term: &SqlTerm, values: &[Json]) -> Option<String> {
     let prefixes = values.iter().zip(&term.values).map(|pair| match pair {
         (Json::Text(whole), Json::Text(end)) => whole.strip_suffix(end.as_str()),
         _ => None,
@@ -325,7 +325,7 @@ mod tests {
 
     fn inference() -> Inference {
         let row = [("id", "1"), ("type", r#""Paid""#), ("body", r#"{"order": 8234, "items": [5]}"#)];
-        let term = |(name, json): (&str, &str)| Term {
+        let term = |(name, json): (&str, &str)| SqlTerm {
             name: name.into(),
             sql: name.into(),
             values: values(json),

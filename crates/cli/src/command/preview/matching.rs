@@ -11,7 +11,7 @@ use consign_broker::internal::WireMessage;
 use consign_operations::output::{printable, printable_json, shortened};
 use serde_json::{Value, json};
 
-use super::difference::{Difference, Rules};
+use super::difference::{PartDifference, Rules};
 use super::messages::Previewed;
 use super::recorded::{Recorded, text};
 
@@ -22,18 +22,18 @@ const COMPARED_MAX: usize = 20;
 const SHOWN_CHARACTERS_MAX: usize = 200;
 
 /// The messages that consign would publish, indexed by their words.
-pub struct Candidates<'p> {
+pub struct MessageIndex<'p> {
     messages: Vec<(&'p Previewed, &'p WireMessage)>,
     /// For each word, the places in `messages` of those that have it.
     places: HashMap<&'p [u8], Vec<usize>>,
 }
 
-pub struct Comparison<'a> {
+pub struct MessagePair<'a> {
     pub old: &'a Recorded,
     pub new: &'a Previewed,
     /// A score for the words that both messages have. A word that occurs in `n` candidates adds `1 / n`.
     pub similarity: f64,
-    pub differences: Vec<Difference>,
+    pub differences: Vec<PartDifference>,
 }
 
 fn words<'t>(texts: impl Iterator<Item = &'t String>, body: Option<&'t [u8]>) -> BTreeSet<&'t [u8]> {
@@ -42,7 +42,7 @@ fn words<'t>(texts: impl Iterator<Item = &'t String>, body: Option<&'t [u8]>) ->
     words.filter(|word| !word.is_empty()).take(WORDS_MAX).collect()
 }
 
-impl<'p> Candidates<'p> {
+impl<'p> MessageIndex<'p> {
     pub fn new(previewed: &'p [Previewed]) -> Self {
         let messages: Vec<_> =
             previewed.iter().filter_map(|it| Some((it, it.message.as_ref().ok()?))).collect();
@@ -68,7 +68,7 @@ impl<'p> Candidates<'p> {
 
     /// Compares `old` with the message of its most likely row. Returns `None` if no row has a message.
     #[expect(clippy::cast_precision_loss, reason = "there are a few thousand rows at most")]
-    pub fn compare(&self, old: &'p Recorded, rules: Rules<'_>) -> Option<Comparison<'p>> {
+    pub fn compare(&self, old: &'p Recorded, rules: Rules<'_>) -> Option<MessagePair<'p>> {
         let values = old.headers.iter().chain(&old.properties).map(|(_, value)| value).chain(&old.key);
         let texts: Vec<String> = values.filter_map(text).collect();
         let texts = texts.iter().chain(old.address.iter().map(|(_, name)| name));
@@ -80,7 +80,7 @@ impl<'p> Candidates<'p> {
         }
         ranked.sort_by(|one, other| other.0.total_cmp(&one.0));
         let comparisons =
-            ranked.into_iter().take(COMPARED_MAX).map(|(similarity, (new, message))| Comparison {
+            ranked.into_iter().take(COMPARED_MAX).map(|(similarity, (new, message))| MessagePair {
                 old,
                 new,
                 similarity,
@@ -92,19 +92,20 @@ impl<'p> Candidates<'p> {
                 .differences(old, message),
             });
         // Prefer an equal body, and then an equal message. Among equals, the first is the most similar.
-        comparisons
-            .min_by_key(|it| (it.differences.iter().any(Difference::is_in_body), !it.differences.is_empty()))
+        comparisons.min_by_key(|it| {
+            (it.differences.iter().any(PartDifference::is_in_body), !it.differences.is_empty())
+        })
     }
 }
 
-impl Comparison<'_> {
+impl MessagePair<'_> {
     pub fn text(&self) -> String {
         let verdict = if self.differences.is_empty() { "matches the old message." } else { "differs:" };
         let mut text = format!("{} {verdict}\n", self.new.title());
         let shown = |value: &Option<String>| {
             printable(&shortened(value.as_deref().unwrap_or("(none)"), SHOWN_CHARACTERS_MAX))
         };
-        for Difference { part, old, new, fix, setting } in &self.differences {
+        for PartDifference { part, old, new, fix, setting } in &self.differences {
             let _ = writeln!(
                 text,
                 "  {}\n    poller   {}\n    consign  {}",

@@ -1,5 +1,5 @@
 //! Builds the messages that the relay would publish for an outbox's latest events, and formats them.
-//! `consign preview` and `consign init` call [`read`], and pass its rows to [`Preview::add`]. Nothing is published.
+//! `consign preview` and `consign init` call [`read`], and pass its rows to [`MessagePreview::add`]. Nothing is published.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt::Write;
@@ -23,7 +23,7 @@ const FURTHER_MESSAGES_MAX: usize = 20;
 pub const OTHER_ATTRIBUTES: &str = "consign-headers";
 
 #[derive(Default)]
-pub struct Preview {
+pub struct MessagePreview {
     /// The newest first, in each outbox.
     pub messages: Vec<Previewed>,
     pub warnings: Vec<String>,
@@ -59,7 +59,7 @@ pub async fn read(config: &Config, outbox: &OutboxConfig, id: Option<&str>) -> a
     latest.with_context(|| format!("cannot read the outbox {:?}", outbox.name))
 }
 
-impl Preview {
+impl MessagePreview {
     /// Builds the messages of one outbox's rows, and warns about settings whose effect may surprise consumers.
     pub fn add(&mut self, config: &Config, outbox: &OutboxConfig, latest: LatestEvents) {
         let name = &outbox.name;

@@ -2,7 +2,7 @@
 //! suggested only if the messages that the database builds with it no longer have that difference.
 //!
 //! This is the last step of `consign preview --compare`. A *sample* is an old poller's message together with its
-//! row. A *term* ([`Term`]) is an expression for a column, with its value in each sample's row. The search only
+//! row. A *term* ([`SqlTerm`]) is an expression for a column, with its value in each sample's row. The search only
 //! reads: it tries an expression by reading the rows with a changed copy of the source table's settings.
 
 use std::collections::{BTreeMap, HashSet};
@@ -20,9 +20,9 @@ use consign_store::{Outbox, SourceTable, SqlExpression, TypeSource, WhenSent};
 use serde_json::json;
 
 use super::bounded;
-use super::difference::{Difference, Rules};
-use super::inference::{Inference, Inferred, Term};
-use super::matching::Comparison;
+use super::difference::{PartDifference, Rules};
+use super::inference::{Inference, Inferred, SqlTerm};
+use super::matching::MessagePair;
 use super::messages::Previewed;
 use super::recorded::Recorded;
 use super::spelling::Spelling;
@@ -36,15 +36,15 @@ const TERMS_PER_QUERY: usize = 40;
 
 /// A part of the message that `[outbox.source]` can set.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Part {
+enum SettablePart {
     Body,
     Key,
     Header(String),
     Property(String),
 }
 
-impl Part {
-    fn of(difference: &Difference) -> Option<Self> {
+impl SettablePart {
+    fn of(difference: &PartDifference) -> Option<Self> {
         let is_valid =
             |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
         match difference.part.split_once(' ').unwrap_or((&difference.part, "")) {
@@ -103,7 +103,7 @@ struct Suggestion {
     /// The line for `[outbox.source]`.
     setting: String,
     fix: String,
-    /// The [`Difference::part`] of each field of the body that still differs with this setting.
+    /// The [`PartDifference::part`] of each field of the body that still differs with this setting.
     remaining: Vec<String>,
 }
 
@@ -111,7 +111,7 @@ struct Suggestion {
 pub async fn add_settings(
     config: &Config,
     outbox: &OutboxConfig,
-    comparisons: &mut [Comparison<'_>],
+    comparisons: &mut [MessagePair<'_>],
     rules: Rules<'_>,
 ) -> anyhow::Result<()> {
     let Some(source) = &outbox.append_only else { return Ok(()) };
@@ -126,13 +126,13 @@ pub async fn add_settings(
 
     let table = parts::outbox_to_look(config, outbox).await?.with_payload_max(u64::MAX);
     let spelling = Spelling::of(outbox.database.as_ref().unwrap_or(&config.store.database));
-    let suggestions = Search { config, table: &table, source, spelling, samples, rules }.run().await;
+    let suggestions = SettingSearch { config, table: &table, source, spelling, samples, rules }.run().await;
     table.database().close().await;
     let suggestions = suggestions?;
 
     let own = comparisons.iter_mut().filter(|it| it.new.outbox == outbox.name);
     for difference in own.flat_map(|it| &mut it.differences) {
-        let found = Part::of(difference).and_then(|part| suggestions.get(&part));
+        let found = SettablePart::of(difference).and_then(|part| suggestions.get(&part));
         if let Some(found) = found.filter(|it| !it.remaining.contains(&difference.part)) {
             difference.setting = Some(found.setting.clone());
             difference.fix.clone_from(&found.fix);
@@ -141,21 +141,21 @@ pub async fn add_settings(
     Ok(())
 }
 
-struct Search<'a> {
+struct SettingSearch<'a> {
     config: &'a Config,
     table: &'a Outbox,
     source: &'a SourceTable,
     spelling: Spelling,
-    samples: Vec<&'a Comparison<'a>>,
+    samples: Vec<&'a MessagePair<'a>>,
     rules: Rules<'a>,
 }
 
-impl Search<'_> {
-    async fn run(self) -> Result<BTreeMap<Part, Suggestion>, StoreError> {
+impl SettingSearch<'_> {
+    async fn run(self) -> Result<BTreeMap<SettablePart, Suggestion>, StoreError> {
         let terms = self.read_terms().await?;
         let inference = Inference::new(self.spelling, terms.clone());
-        let mut parts: Vec<Part> =
-            self.samples.iter().flat_map(|it| &it.differences).filter_map(Part::of).collect();
+        let mut parts: Vec<SettablePart> =
+            self.samples.iter().flat_map(|it| &it.differences).filter_map(SettablePart::of).collect();
         parts.sort();
         parts.dedup();
 
@@ -164,11 +164,13 @@ impl Search<'_> {
             let values: Vec<Json> =
                 self.samples.iter().map(|it| part.value(it.old).unwrap_or(Json::Null)).collect();
             let inferred = match &part {
-                Part::Body => inference.infer_body(&values),
+                SettablePart::Body => inference.infer_body(&values),
                 // Removing the key would give up the order.
-                Part::Key if values.contains(&Json::Null) => None,
-                Part::Key => inference.infer_text("key", &values),
-                Part::Header(name) | Part::Property(name) => inference.infer_text(name, &values),
+                SettablePart::Key if values.contains(&Json::Null) => None,
+                SettablePart::Key => inference.infer_text("key", &values),
+                SettablePart::Header(name) | SettablePart::Property(name) => {
+                    inference.infer_text(name, &values)
+                }
             };
             let Some(inferred) = inferred else { continue };
 
@@ -176,7 +178,8 @@ impl Search<'_> {
             // one.
             let column =
                 terms.iter().map(|term| &term.name).find(|name| self.spelling.name(name) == inferred.sql);
-            let needs_column = part == Part::Key && self.config.relay.settings.order != Order::Competing;
+            let needs_column =
+                part == SettablePart::Key && self.config.relay.settings.order != Order::Competing;
             if (column.is_some() || !needs_column) && self.removes_difference(&part, &inferred).await? {
                 let suggestion = self.describe(&part, &inferred, column);
                 suggestions.insert(part, suggestion);
@@ -186,7 +189,7 @@ impl Search<'_> {
     }
 
     /// Evaluates the columns in the rows of the old messages, except those that change when a row is sent.
-    async fn read_terms(&self) -> Result<Vec<Term>, StoreError> {
+    async fn read_terms(&self) -> Result<Vec<SqlTerm>, StoreError> {
         let source = self.source;
         let sent = if let WhenSent::Set(values) = &source.sent { &values[..] } else { &[] };
         let markers = sent.iter().chain(&source.failed).map(|(name, _)| name);
@@ -197,7 +200,7 @@ impl Search<'_> {
             let is_named = |name: &Identifier| name.as_str().eq_ignore_ascii_case(&column.name);
             if Identifier::column(&column.name).is_ok() && !written.iter().copied().any(is_named) {
                 let is_payload = is_named(&source.payload) || source.payload_columns.iter().any(is_named);
-                let term = |sql| Term {
+                let term = |sql| SqlTerm {
                     name: column.name.clone(),
                     sql,
                     values: Vec::new(),
@@ -216,7 +219,9 @@ impl Search<'_> {
         }
         for chunk in terms.chunks_mut(TERMS_PER_QUERY) {
             let items: Vec<String> = chunk.iter().map(|term| term.sql.clone()).collect();
-            let Some(probe) = Part::Body.apply(&untyped, &self.spelling.array(&items)) else { continue };
+            let Some(probe) = SettablePart::Body.apply(&untyped, &self.spelling.array(&items)) else {
+                continue;
+            };
             for sample in &self.samples {
                 let array = self.read_row(&probe, sample).await?.and_then(|row| row.event.ok()?.payload);
                 let Some(Json::Array(values)) = array.and_then(|array| bounded::parse(&array)) else { break };
@@ -234,7 +239,7 @@ impl Search<'_> {
     async fn read_row(
         &self,
         source: &SourceTable,
-        sample: &Comparison<'_>,
+        sample: &MessagePair<'_>,
     ) -> Result<Option<LatestRow>, StoreError> {
         match latest_events(self.table, Some(source), Some(&sample.new.id)).await {
             Err(StoreError::Schema(_) | StoreError::Data(_)) => Ok(None),
@@ -243,7 +248,7 @@ impl Search<'_> {
     }
 
     /// Builds each message with the expression. The part must then match, and no other may begin to differ.
-    async fn removes_difference(&self, part: &Part, inferred: &Inferred) -> Result<bool, StoreError> {
+    async fn removes_difference(&self, part: &SettablePart, inferred: &Inferred) -> Result<bool, StoreError> {
         let Some(changed) = part.apply(self.source, &inferred.sql) else { return Ok(false) };
         let ignored = [self.rules.ignored, &inferred.missing[..]].concat();
         for sample in &self.samples {
@@ -251,8 +256,8 @@ impl Search<'_> {
             let new = Previewed::new(self.config, &sample.new.outbox, row);
             let Ok(message) = &new.message else { return Ok(false) };
             let before: HashSet<&String> = sample.differences.iter().map(|it| &it.part).collect();
-            let is_unrelated = |after: &Difference| {
-                Part::of(after).as_ref() != Some(part)
+            let is_unrelated = |after: &PartDifference| {
+                SettablePart::of(after).as_ref() != Some(part)
                     // Partitions are compared only once the keys are equal.
                     && (after.part == "partition" || before.contains(&after.part))
             };
@@ -265,7 +270,7 @@ impl Search<'_> {
         Ok(true)
     }
 
-    fn describe(&self, part: &Part, inferred: &Inferred, column: Option<&String>) -> Suggestion {
+    fn describe(&self, part: &SettablePart, inferred: &Inferred, column: Option<&String>) -> Suggestion {
         // A JSON string is also a TOML string.
         let value =
             column.map_or_else(|| format!("{{ sql = {} }}", json!(inferred.sql)), |name| format!("{name:?}"));

@@ -10,7 +10,7 @@ use consign_operations::output::{self, Exit, Progress};
 use serde_json::json;
 
 use super::Arguments;
-use crate::pace::Pace;
+use crate::pace::BatchPace;
 
 pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Exit> {
     let Some(settings) = config.api else {
@@ -21,7 +21,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Exit>
     };
 
     let once = Once::new(parts::open_store(config).await?.home, settings);
-    let pace = Pace::new(None)?;
+    let pace = BatchPace::new(None)?;
     let mut progress = Progress::start();
 
     // Without `--yes`, count the expired records and skip the loop that deletes them.

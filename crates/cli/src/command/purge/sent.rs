@@ -15,7 +15,7 @@ use consign_store::retention::{PurgeStep, SentPosition, StepSize};
 use serde_json::json;
 
 use super::DAY;
-use crate::pace::Pace;
+use crate::pace::BatchPace;
 
 pub struct Purge {
     /// The value of `--older-than`.
@@ -28,7 +28,7 @@ pub struct Purge {
 }
 
 #[derive(Debug, Default)]
-struct Totals {
+struct PurgeTotals {
     examined: u64,
     /// The examined rows that are older than the retention.
     old: u64,
@@ -45,7 +45,7 @@ struct Totals {
     finished: bool,
 }
 
-impl Totals {
+impl PurgeTotals {
     fn add(&mut self, kind: Expired, step: &PurgeStep) {
         match kind {
             Expired::Events => {
@@ -84,8 +84,8 @@ pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
     };
 
     let store = open_store_for_outboxes(config).await?;
-    let pace = Pace::new(None)?;
-    let mut totals = Totals { finished: true, ..Totals::default() };
+    let pace = BatchPace::new(None)?;
+    let mut totals = PurgeTotals { finished: true, ..PurgeTotals::default() };
     let mut has_failure = false;
     for (outbox, age) in &ages {
         match purge_outbox(&store, outbox, *age, purge, &pace, &mut totals).await {
@@ -133,8 +133,8 @@ async fn purge_outbox(
     outbox: &OutboxConfig,
     age: Duration,
     purge: &Purge,
-    pace: &Pace,
-    totals: &mut Totals,
+    pace: &BatchPace,
+    totals: &mut PurgeTotals,
 ) -> anyhow::Result<bool> {
     let outbox = store.outbox(outbox)?;
     let before = outbox.before(age).await?;
@@ -179,8 +179,12 @@ async fn purge_outbox(
     }
 }
 
-fn print_totals(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Purge) -> anyhow::Result<Exit> {
-    let Totals { examined, old, oldest, oldest_printed, purged, results, batches, slowest, finished } =
+fn print_totals(
+    totals: &PurgeTotals,
+    ages: &[(&OutboxConfig, Duration)],
+    purge: &Purge,
+) -> anyhow::Result<Exit> {
+    let PurgeTotals { examined, old, oldest, oldest_printed, purged, results, batches, slowest, finished } =
         totals;
     if purge.json {
         let seconds = ages.iter().map(|(outbox, age)| (outbox.name.clone(), age.as_secs().into()));

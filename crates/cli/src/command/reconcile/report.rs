@@ -28,12 +28,12 @@ const REPAIRS_SHOWN: usize = 100;
 const COUNTS: [&str; 6] = ["left", "right", "missing", "extra", "different", "unjudged"];
 
 /// A repair and its result, which is `None` if the repair is only planned.
-pub type Repaired<'r> = (Repair<'r>, Option<anyhow::Result<EventId>>);
+pub type RepairRow<'r> = (Repair<'r>, Option<anyhow::Result<EventId>>);
 
 pub fn print(
     run: &Reconciler<'_>,
     all: &[Checked],
-    repairs: &[Repaired<'_>],
+    repairs: &[RepairRow<'_>],
     grace: Duration,
     form: Form,
 ) -> anyhow::Result<()> {
@@ -174,7 +174,7 @@ fn check_json(Checked { name, outcome }: &Checked, unverified: &Unverified) -> V
     line
 }
 
-fn repair_json((repair, result): &Repaired<'_>) -> Value {
+fn repair_json((repair, result): &RepairRow<'_>) -> Value {
     let hold = Hold::of(repair).or_else(|| result.as_ref()?.as_ref().err()?.downcast_ref());
     let (word, event_id, error) = match result {
         _ if hold.is_some() => ("held", None, hold.map(Hold::to_string)),

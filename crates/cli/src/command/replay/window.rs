@@ -4,7 +4,7 @@ use consign_operations::age::date;
 
 /// The range of send times, which is fixed for a whole replay.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Window {
+pub struct ReplayWindow {
     /// `None` means that there is no lower bound.
     pub from: Option<String>,
     pub until: String,
@@ -12,12 +12,12 @@ pub struct Window {
 
 /// The value of `--after`: a replay's time range and its position in the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Key {
-    pub window: Window,
+pub struct ResumeKey {
+    pub window: ReplayWindow,
     pub position: String,
 }
 
-impl Window {
+impl ReplayWindow {
     /// Formats a key for [`parse_key`]: `FROM..UNTIL/POSITION`, without spaces in the timestamps.
     pub fn key(&self, position: &str) -> String {
         let from = self.from.as_deref().unwrap_or_default().replace(' ', "T");
@@ -25,7 +25,7 @@ impl Window {
     }
 }
 
-pub fn parse_key(text: &str) -> Result<Key, String> {
+pub fn parse_key(text: &str) -> Result<ResumeKey, String> {
     const FORM: &str =
         "not a replay key: use the key that the interrupted replay printed, FROM..UNTIL/POSITION";
     // Split at the first slash: a position may contain slashes, but timestamps do not.
@@ -33,7 +33,7 @@ pub fn parse_key(text: &str) -> Result<Key, String> {
     let (from, until) = window.split_once("..").ok_or(FORM)?;
     let from = if from.is_empty() { None } else { Some(date(from).ok_or(FORM)?) };
     let until = date(until).ok_or(FORM)?;
-    Ok(Key { window: Window { from, until }, position: position.to_owned() })
+    Ok(ResumeKey { window: ReplayWindow { from, until }, position: position.to_owned() })
 }
 
 #[cfg(test)]
@@ -85,13 +85,15 @@ mod tests {
     #[test]
     fn a_printed_key_parses_to_the_same_key() {
         for (from, position) in [(None, "41"), (Some("2026-03-01 12:00:00.000001"), "order/7..8")] {
-            let window =
-                Window { from: from.map(str::to_owned), until: "2026-03-02 00:00:00.000000".to_owned() };
+            let window = ReplayWindow {
+                from: from.map(str::to_owned),
+                until: "2026-03-02 00:00:00.000000".to_owned(),
+            };
 
             let printed = window.key(position);
 
             assert!(!printed.contains(' '), "{printed}");
-            assert_eq!(parse_key(&printed), Ok(Key { window, position: position.to_owned() }));
+            assert_eq!(parse_key(&printed), Ok(ResumeKey { window, position: position.to_owned() }));
         }
         for text in ["", "41", "../", "..2026-03-02/", "x..2026-03-02/1", "2026-03-02/1"] {
             assert!(parse_key(text).is_err(), "{text}");

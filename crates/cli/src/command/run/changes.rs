@@ -20,7 +20,7 @@ use consign_store::Inbox;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use super::{Controls, Role, log_findings};
+use super::{Controls, ProcessRole, log_findings};
 use crate::reload::Reloads;
 
 /// The consumers start after this time even if the database has not recorded them yet.
@@ -31,7 +31,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(super) async fn watch(
     config: &Arc<Config>,
     store: &Store,
-    role: Role,
+    role: ProcessRole,
     controls: &Controls,
     tasks: &mut JoinSet<()>,
 ) -> anyhow::Result<()> {
@@ -55,7 +55,12 @@ pub(super) async fn watch(
 
 /// Records the consumers and outboxes, signals `recorded` even after a permanent error, and then logs the consumers'
 /// changes. The record should precede the first marker that a changed consumer writes.
-async fn check_consumers(config: Arc<Config>, inbox: Inbox, role: Role, recorded: oneshot::Sender<()>) {
+async fn check_consumers(
+    config: Arc<Config>,
+    inbox: Inbox,
+    role: ProcessRole,
+    recorded: oneshot::Sender<()>,
+) {
     loop {
         let recording = async {
             record_consumers(&config, &inbox, role.consumes()).await?;

@@ -6,13 +6,13 @@ use consign::shutdown::Shutdown;
 use consign_broker::internal::is_broker_outage;
 use consign_store::Inbox;
 
-use super::Role;
+use super::ProcessRole;
 use consign_config::Config;
 use consign_config::internal::{first_usable_outbox, has_shards, set_up_databases, set_up_topology};
 use consign_config::parts::{self, Reach, Store};
 use consign_dashboard::Dashboard;
 
-pub struct Opened {
+pub struct OpenedStores {
     pub store: Store,
     /// The first outbox that has passed its check. `None` if the process relays nothing.
     pub outbox: Option<(String, RelayOutbox)>,
@@ -24,10 +24,10 @@ pub struct Opened {
 /// table. Of several outboxes, one must be usable.
 pub async fn open(
     config: &Config,
-    role: Role,
+    role: ProcessRole,
     stop: Shutdown,
     dashboard: &Dashboard,
-) -> anyhow::Result<Option<Opened>> {
+) -> anyhow::Result<Option<OpenedStores>> {
     let is_unavailable = |error: &anyhow::Error| {
         let is_unavailable = is_unavailable(&**error);
         if is_unavailable {
@@ -55,7 +55,7 @@ pub async fn open(
 }
 
 /// Makes one attempt to connect and to check the tables.
-async fn prepare(config: &Config, role: Role) -> anyhow::Result<Opened> {
+async fn prepare(config: &Config, role: ProcessRole) -> anyhow::Result<OpenedStores> {
     // A relay for several outboxes can start with any one database. Consumers need the one in `[store]`.
     let only_relays = !(role.consumes() && config.consumes()) && config.transaction.is_none();
     let must_reach = if only_relays && (config.outboxes.len() > 1 || has_shards(config)) {
@@ -67,7 +67,7 @@ async fn prepare(config: &Config, role: Role) -> anyhow::Result<Opened> {
     // `migrate` creates no outbox for a config that only consumes. If one exists, it is still relayed, because a row
     // can name its destination without a route.
     let has_one_outbox = matches!(&config.outboxes[..], [only] if only.database.is_none());
-    let needs_outbox = role == Role::Relay || config.produces() || !has_one_outbox;
+    let needs_outbox = role == ProcessRole::Relay || config.produces() || !has_one_outbox;
     let mut outbox = None;
     if role.relays() {
         // Unless `needs_outbox` is set, a missing table gives `None` instead of an error.
@@ -77,5 +77,5 @@ async fn prepare(config: &Config, role: Role) -> anyhow::Result<Opened> {
         store.check_pushes(config).await?;
     }
     let inbox = if role.consumes() { Some(store.inbox(config)?) } else { None };
-    Ok(Opened { store, outbox, inbox })
+    Ok(OpenedStores { store, outbox, inbox })
 }

@@ -44,7 +44,7 @@ pub struct Relays<'b> {
     config: Arc<Config>,
     store: Store,
     /// The relays of the config's outboxes, by name.
-    handles: BTreeMap<String, Handle>,
+    handles: BTreeMap<String, RelayControl>,
     /// Each task returns the name of its outbox. A removed outbox stays here until it has drained.
     tasks: JoinSet<anyhow::Result<String>>,
     /// The removed outboxes that have not drained yet.
@@ -53,7 +53,7 @@ pub struct Relays<'b> {
 }
 
 /// Controls the relay of one outbox. Dropping it starts to drain the relay.
-pub struct Handle {
+pub struct RelayControl {
     pub outbox: RelayOutbox,
     pub wakeup: Wakeup,
     reload: ReloadTrigger,
@@ -177,7 +177,11 @@ impl<'b> Relays<'b> {
     }
 
     /// Builds the relay of one outbox and stores its handle. The caller spawns it.
-    fn prepare(&mut self, outbox: &OutboxConfig, checked: Option<RelayOutbox>) -> anyhow::Result<Relay> {
+    fn prepare(
+        &mut self,
+        outbox: &OutboxConfig,
+        checked: Option<RelayOutbox>,
+    ) -> anyhow::Result<UnstartedRelay> {
         let Self { config, store, .. } = self;
         let is_checked = checked.is_some();
         let opened = checked.map_or_else(|| open_relayed(store, config, outbox), Ok)?;
@@ -190,10 +194,10 @@ impl<'b> Relays<'b> {
         let (reload, changes) = reload();
         spec.reload = changes;
         let (trigger, stop) = shutdown();
-        let handle = Handle { outbox: opened, wakeup: spec.wakeup.clone(), reload, _shutdown: trigger };
+        let handle = RelayControl { outbox: opened, wakeup: spec.wakeup.clone(), reload, _shutdown: trigger };
         self.handles.insert(outbox.name.clone(), handle);
         monitoring::report_start(&self.dashboard, &outbox.name, (!is_checked).then_some("is starting"));
-        Ok(Relay {
+        Ok(UnstartedRelay {
             spec,
             is_checked,
             outbox: outbox.clone(),
@@ -245,7 +249,7 @@ fn settings(config: &Config) -> RelaySettings {
 }
 
 /// A relay that has not started yet.
-struct Relay {
+struct UnstartedRelay {
     spec: RelaySpec,
     is_checked: bool,
     outbox: OutboxConfig,
@@ -255,7 +259,7 @@ struct Relay {
     stop: Shutdown,
 }
 
-impl Relay {
+impl UnstartedRelay {
     /// Runs the relay until it has drained, and returns the name of its outbox.
     async fn run(mut self) -> anyhow::Result<String> {
         let mut stop = self.stop.clone();

@@ -23,8 +23,8 @@ use consign_store::Database;
 use consign_store::internal::{WatchedTable, watch_idle_tables};
 use tokio::task::JoinSet;
 
-use super::Role;
-use super::relays::Handle;
+use super::ProcessRole;
+use super::relays::RelayControl;
 
 /// How often the outboxes of one database are polled together.
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
@@ -45,7 +45,7 @@ impl SharedTasks {
     pub fn start(
         config: &Config,
         store: &Store,
-        handles: &BTreeMap<String, Handle>,
+        handles: &BTreeMap<String, RelayControl>,
         dashboard: &Arc<Dashboard>,
     ) -> anyhow::Result<Self> {
         let (trigger, stop) = shutdown();
@@ -66,7 +66,7 @@ impl SharedTasks {
         // differ only in their schema have the same login, and get the same notifications.
         let mut listeners = BTreeMap::new();
         for (database, outboxes) in databases {
-            let relays: Vec<&Handle> = outboxes.iter().map(|outbox| &handles[&outbox.name]).collect();
+            let relays: Vec<&RelayControl> = outboxes.iter().map(|outbox| &handles[&outbox.name]).collect();
             shared.purge_attempts(config, outboxes[0], relays[0]);
             let key = login_key(outboxes[0].database.as_ref().unwrap_or(&config.store.database));
             let (_, wakeups) = listeners.entry(key).or_insert((database, Vec::new()));
@@ -87,7 +87,7 @@ impl SharedTasks {
         if super::needs_samples(dashboard) {
             let opened = |outbox: &OutboxConfig| (outbox.name.clone(), handles[&outbox.name].outbox.clone());
             let outboxes: Vec<_> = config.outboxes.iter().map(opened).collect();
-            dashboard.follow_pauses(store, Role::Relay.part(config), &mut shared.readers);
+            dashboard.follow_pauses(store, ProcessRole::Relay.part(config), &mut shared.readers);
             sampler::poll_stores(config, &outboxes, None, dashboard, &mut shared.readers);
         }
         Ok(shared)
@@ -103,7 +103,7 @@ impl SharedTasks {
     }
 
     /// Spawns the purge of a database's attempt log. Its outboxes share that log, so any of them can be passed.
-    fn purge_attempts(&mut self, config: &Config, outbox: &OutboxConfig, handle: &Handle) {
+    fn purge_attempts(&mut self, config: &Config, outbox: &OutboxConfig, handle: &RelayControl) {
         let name = outbox.name.clone();
         let table = handle.outbox.table().clone();
         let periods = RetentionPeriods { sent: None, attempts: Some(config.attempts.retention) };
@@ -113,8 +113,8 @@ impl SharedTasks {
 
     /// Spawns a task that polls the outboxes of one database together, and wakes the relays that have work. Waking
     /// the returned [`Wakeup`] makes the task poll at once.
-    fn poll_together(&mut self, handles: &[&Handle], interval: Duration) -> Wakeup {
-        let watched = |Handle { outbox, wakeup, .. }: &&Handle| {
+    fn poll_together(&mut self, handles: &[&RelayControl], interval: Duration) -> Wakeup {
+        let watched = |RelayControl { outbox, wakeup, .. }: &&RelayControl| {
             let wakeup = wakeup.clone();
             let source = if let RelayOutbox::Exclusive(led) = outbox { led.append_only() } else { None };
             WatchedTable::new(outbox.table(), source, move || wakeup.wake())
@@ -127,8 +127,8 @@ impl SharedTasks {
         result
     }
 
-    fn share_leaderships(&mut self, store: &Store, handles: &BTreeMap<String, Handle>) {
-        let led = handles.iter().filter_map(|(name, Handle { outbox, wakeup, .. })| {
+    fn share_leaderships(&mut self, store: &Store, handles: &BTreeMap<String, RelayControl>) {
+        let led = handles.iter().filter_map(|(name, RelayControl { outbox, wakeup, .. })| {
             let RelayOutbox::Exclusive(outbox) = outbox else { return None };
             Some(LedOutbox { name: name.clone(), outbox: outbox.clone(), wakeup: wakeup.clone() })
         });

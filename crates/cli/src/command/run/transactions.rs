@@ -18,7 +18,7 @@ use consign_config::parts::rocketmq;
 use consign_config::{Config, DestinationConfig, TransactionConfig};
 
 /// The running transaction checker.
-pub struct Checker {
+pub struct CheckService {
     running: JoinHandle<ServiceTotals>,
     /// The client that receives the broker's checks.
     halves: Arc<RocketMqHalves>,
@@ -29,7 +29,7 @@ pub async fn start<M: MarkerStore + 'static>(
     config: &Config,
     markers: impl FnOnce(&TransactionConfig) -> M,
     shutdown: Shutdown,
-) -> anyhow::Result<Option<Checker>> {
+) -> anyhow::Result<Option<CheckService>> {
     let Some(transaction) = &config.transaction else { return Ok(None) };
     let name = &transaction.destination;
     let Some(DestinationConfig::RocketMq(cluster)) = config.destinations.get(name) else {
@@ -59,7 +59,7 @@ pub async fn start<M: MarkerStore + 'static>(
         topics = ?transaction.topics, store = transaction.store.as_str(),
         "answering transaction checks"
     );
-    Ok(Some(Checker { running: tokio::spawn(service.run(shutdown)), halves }))
+    Ok(Some(CheckService { running: tokio::spawn(service.run(shutdown)), halves }))
 }
 
 /// Runs `work` and the transaction checker until both have ended.
@@ -67,10 +67,10 @@ pub async fn start<M: MarkerStore + 'static>(
 /// Fails immediately if the checker panics: a process that looks healthy but answers no checks would lose
 /// messages after a few minutes. Unfinished work is recovered when its leases expire.
 pub async fn run_alongside<T>(
-    checker: Option<Checker>,
+    checker: Option<CheckService>,
     work: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
-    let Some(Checker { running, halves }) = checker else { return work.await };
+    let Some(CheckService { running, halves }) = checker else { return work.await };
     let (ended, totals) = run_together(work, running).await?;
     halves.close().await;
     tracing::info!(totals = counters(&totals), "stopped answering transaction checks");

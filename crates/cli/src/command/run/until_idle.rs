@@ -21,7 +21,7 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{Controls, Role, run_parts};
+use super::{Controls, ProcessRole, run_parts};
 
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
@@ -36,7 +36,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
 
     loop {
         let (stop, shutdown) = shutdown();
-        let dashboard = Arc::new(Dashboard::new(config, Role::Both.part(config), shutdown.clone()));
+        let dashboard = Arc::new(Dashboard::new(config, ProcessRole::Both.part(config), shutdown.clone()));
         let mut monitoring = JoinSet::new();
         listen_if_free(&dashboard, &mut monitoring).await?;
 
@@ -60,7 +60,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
         };
 
         let exit = tokio::select! {
-            exit = Box::pin(run_parts(config, Role::Both, controls, &dashboard, monitoring, start_check)) => exit?,
+            exit = Box::pin(run_parts(config, ProcessRole::Both, controls, &dashboard, monitoring, start_check)) => exit?,
             never = Box::pin(stopping) => never,
         };
         if exit != Exit::Fine {

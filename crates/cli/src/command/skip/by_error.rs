@@ -15,7 +15,7 @@ use consign_store::internal::{ErrorFilter, Matches, Skipped};
 use consign_store::record::Audit;
 use serde_json::json;
 
-use super::pushes::{Selection, order_advice};
+use super::pushes::{SelectedPushes, order_advice};
 use super::{Arguments, PASS_INTERVAL, PASSES_MAX, open};
 
 /// Messages per transaction.
@@ -30,7 +30,7 @@ pub async fn run(config: &Config, text: &str, arguments: &Arguments) -> anyhow::
         None => Matches::default(),
     };
 
-    let mut pushes = Selection::find(config, &store, consumer, PushSelector::Error(text)).await;
+    let mut pushes = SelectedPushes::find(config, &store, consumer, PushSelector::Error(text)).await;
     errors.extend(pushes.errors());
     let selected = rows.len() + pushes.remaining();
     let noun = if pushes.remaining() == 0 { "parked message" } else { "waiting message" };

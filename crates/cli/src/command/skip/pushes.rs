@@ -1,7 +1,7 @@
 //! The part of `consign skip` for a consumer with `push_to`. Its messages wait in an outbox as *pushes*, events
 //! that a relay delivers to the consumer's HTTP handler. Skipping a push makes its row DEAD.
 //!
-//! A push cannot be skipped while a relay has claimed it, so [`Selection::skip`] makes several passes.
+//! A push cannot be skipped while a relay has claimed it, so [`SelectedPushes::skip`] makes several passes.
 
 use anyhow::{bail, ensure};
 use consign_config::Config;
@@ -14,13 +14,13 @@ use consign_store::record::Audit;
 use super::{Arguments, PASS_INTERVAL, PASSES_MAX};
 
 /// The selected pushes of all outboxes. An outbox that fails does not stop the others.
-pub struct Selection<'a> {
+pub struct SelectedPushes<'a> {
     /// The pushes, with the name of their outbox.
     found: Vec<(&'a str, WaitingPushes<'a>)>,
     pub failures: Vec<String>,
 }
 
-impl<'a> Selection<'a> {
+impl<'a> SelectedPushes<'a> {
     pub async fn find(config: &'a Config, store: &Store, consumer: &str, selector: PushSelector<'a>) -> Self {
         // An id of the form `outbox/NAME:ID` limits the search to that outbox.
         let named_outbox = match selector {
@@ -89,7 +89,8 @@ pub async fn skip_named(
     name: &str,
     arguments: &Arguments,
 ) -> anyhow::Result<String> {
-    let mut selection = Selection::find(config, store, &arguments.consumer, PushSelector::Named(name)).await;
+    let mut selection =
+        SelectedPushes::find(config, store, &arguments.consumer, PushSelector::Named(name)).await;
     selection.check_failures()?;
 
     let mut ids = Vec::new();

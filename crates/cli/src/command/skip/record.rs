@@ -14,7 +14,7 @@ use consign_operations::output::{self, Decisions, Exit, Form};
 use super::Arguments;
 
 /// The change that moves the group on.
-struct Step {
+struct GroupMove {
     /// The record to store, and the consumer that gets the dead letter. `None` accepts a loss.
     letter: Option<(Message, String)>,
     /// The offset at which the group continues.
@@ -64,7 +64,7 @@ async fn skip(
     // No offset means `--lost`. There is a loss if the group's committed offset is outside the partition.
     let step = match (arguments.offset, lag.loss()) {
         (None, None) => return Ok(("unchanged", "no records are lost".into())),
-        (None, Some(loss)) => Step { letter: None, next: lag.first, text: loss },
+        (None, Some(loss)) => GroupMove { letter: None, next: lag.first, text: loss },
         (Some(_), Some(loss)) => bail!("{loss}; accept that first, with --lost instead of --offset"),
         (Some(offset), None) if offset < lag.next() => {
             return Ok((
@@ -74,7 +74,7 @@ async fn skip(
         }
         (Some(offset), None) => read_next_record(config, consumer, admin, (topic, lag), offset).await?,
     };
-    let Step { letter, next, text } = step;
+    let GroupMove { letter, next, text } = step;
     if arguments.dry_run {
         return Ok(("planned", format!("{text}; without --dry-run, the group continues at offset {next}")));
     }
@@ -115,7 +115,7 @@ async fn read_next_record(
     admin: &Admin,
     (topic, lag): (&str, &PartitionLag),
     offset: i64,
-) -> anyhow::Result<Step> {
+) -> anyhow::Result<GroupMove> {
     let message = admin.record(&consumer.queue, topic, lag.partition, lag.next()).await?;
     let message = message.context("the group has no unread record here, or an open transaction blocks it")?;
     let next = message.position().context("the record has no position")?.offset;
@@ -142,5 +142,5 @@ async fn read_next_record(
         message.id.as_deref().unwrap_or_default(),
         message.body.len()
     );
-    Ok(Step { letter: Some((message, owner)), next: offset + 1, text })
+    Ok(GroupMove { letter: Some((message, owner)), next: offset + 1, text })
 }

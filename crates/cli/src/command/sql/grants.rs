@@ -10,7 +10,7 @@ use consign_store::mapping::Identifier;
 use serde_json::json;
 
 use super::named_tables;
-use super::needs::{self, Needs, Privilege, Role};
+use super::needs::{self, AccountRole, Needs, Privilege};
 use crate::command::usage::usage;
 
 /// Accepts only names that need no escapes between quotes.
@@ -23,7 +23,7 @@ pub fn parse_account(text: &str) -> Result<String, &'static str> {
     }
 }
 
-pub async fn print(config: &Config, account: &str, role: Role, is_json: bool) -> anyhow::Result<Exit> {
+pub async fn print(config: &Config, account: &str, role: AccountRole, is_json: bool) -> anyhow::Result<Exit> {
     let all = needs::list(config, role);
     if all.iter().all(|needs| matches!(needs.database, Database::Sqlite { .. })) {
         return Err(usage(

@@ -1,5 +1,5 @@
 //! Lists the privileges that a database account needs for a config, by database and table. `consign sql --grants`
-//! prints them. A [`Role`] is the command that the account runs; `Operator` is `run` plus the commands that inspect
+//! prints them. An [`AccountRole`] is the command that the account runs; `Operator` is `run` plus the commands that inspect
 //! and repair.
 //!
 //! The lists are not derived from consign's statements, so a statement that needs a new privilege must be reflected
@@ -19,7 +19,7 @@ const INBOX_TABLES: [&str; 4] =
     ["consign_conflict", "consign_dead_delivery", "consign_parked_delivery", "consign_progress"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum Role {
+pub enum AccountRole {
     Run,
     Relay,
     Consume,
@@ -46,7 +46,7 @@ pub struct Needs<'c> {
 }
 
 /// Returns the needs in each database, beginning with that of `[store]`.
-pub fn list(config: &Config, role: Role) -> Vec<Needs<'_>> {
+pub fn list(config: &Config, role: AccountRole) -> Vec<Needs<'_>> {
     let mut all = vec![Needs::new(&config.store.database, None)];
     all[0].add_service(config, role);
     for outbox in config.outboxes.iter().filter(|_| config.produces()) {
@@ -76,33 +76,33 @@ impl<'c> Needs<'c> {
     }
 
     /// Adds the tables that exist only in the database of `[store]`.
-    fn add_service(&mut self, config: &'c Config, role: Role) {
+    fn add_service(&mut self, config: &'c Config, role: AccountRole) {
         self.add(&["consign_process"], ALL);
         self.add(&["consign_history"], &[Select, Insert, Update]);
-        let reconciles = role == Role::Operator || config.reconcile.every.is_some();
+        let reconciles = role == AccountRole::Operator || config.reconcile.every.is_some();
         self.add(&["consign_reconcile", "consign_discrepancy"], if reconciles { ALL } else { &[Select] });
         if config.api.is_some() {
             self.add(&["consign_idempotency"], &[Select, Update, Delete]);
         }
         if config.transaction.is_some() {
-            self.add(&["consign_transaction"], if role == Role::Consume { &[Select] } else { ALL });
+            self.add(&["consign_transaction"], if role == AccountRole::Consume { &[Select] } else { ALL });
         }
         if config.needs_markers() {
             self.add_inbox(config, role);
         }
     }
 
-    fn add_inbox(&mut self, config: &'c Config, role: Role) {
+    fn add_inbox(&mut self, config: &'c Config, role: AccountRole) {
         self.add_shared(config, role);
         // Any process may verify the consumers' records, and purge markers.
-        let privileges = if role == Role::Relay { &[Select] } else { ALL };
+        let privileges = if role == AccountRole::Relay { &[Select] } else { ALL };
         self.add(&[&config.inbox.table], privileges);
         self.add(&INBOX_TABLES, privileges);
         if background_marker_retention(config).is_some() {
             self.add(&[&config.inbox.table, "consign_progress"], ALL);
         }
 
-        if role == Role::Operator
+        if role == AccountRole::Operator
             || config.reconcile.every.is_some()
             || verification_interval(config).is_some()
         {
@@ -116,7 +116,7 @@ impl<'c> Needs<'c> {
             }
         }
 
-        if role != Role::Relay {
+        if role != AccountRole::Relay {
             let statements = config.own_consumers().flat_map(|it| it.consumer.all_statements());
             self.statements.extend(statements.map(|(statement, _)| statement.sql()));
             if let Some(outbox) = config.push_outbox() {
@@ -126,19 +126,19 @@ impl<'c> Needs<'c> {
     }
 
     /// Adds the tables that every database with an outbox or an inbox has.
-    fn add_shared(&mut self, config: &Config, role: Role) {
+    fn add_shared(&mut self, config: &Config, role: AccountRole) {
         self.add(&["consign_trouble"], ALL);
         self.add(&["consign_pause"], &[Select]);
         if config.dashboard.is_some() || config.reconcile.every.is_some() {
             self.add(&["consign_audit"], &[Select]);
         }
-        if role == Role::Operator {
+        if role == AccountRole::Operator {
             self.add(&["consign_pause"], ALL);
             self.add(&["consign_audit"], &[Select, Insert]);
         }
     }
 
-    fn add_outbox(&mut self, config: &Config, outbox: &'c OutboxConfig, role: Role) {
+    fn add_outbox(&mut self, config: &Config, outbox: &'c OutboxConfig, role: AccountRole) {
         self.add_shared(config, role);
 
         let mut tables: Vec<(&str, &[Privilege])> = vec![
@@ -149,7 +149,7 @@ impl<'c> Needs<'c> {
         ];
         // Repairs append events. With a source table (`append_only`), the relay inserts failed events for their
         // retry.
-        if role == Role::Operator || outbox.append_only.is_some() {
+        if role == AccountRole::Operator || outbox.append_only.is_some() {
             tables.push((&outbox.table, &[Insert]));
         }
         if config.has_effects() {
@@ -165,7 +165,7 @@ impl<'c> Needs<'c> {
 
         for (table, privileges) in tables {
             // A consumer only reads an outbox, to verify its events.
-            self.add(&[table], if role == Role::Consume { &[Select] } else { privileges });
+            self.add(&[table], if role == AccountRole::Consume { &[Select] } else { privileges });
         }
     }
 

@@ -1,5 +1,5 @@
 //! Converts the validated config of an embedded destination, whose queues are in a local file, to the clients and
-//! options of its adapter in `consign_broker`. Other code calls it through [`BrokerConfig`] and [`Preview`], which
+//! options of its adapter in `consign_broker`. Other code calls it through [`BrokerConfig`] and [`BrokerInternals`], which
 //! document the methods.
 //!
 //! A queue receives the events whose route key matches one of its `bindings`.
@@ -13,7 +13,7 @@ use consign_core::finding::{Finding, Severity};
 use consign_store::sqlite::place;
 
 use super::{EmbeddedConfig, routes};
-use crate::broker::{At, BrokerConfig, Counter, Preview, Reach, Work};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Counter, Reach, Work};
 
 impl EmbeddedConfig {
     fn to_administration(&self) -> embedded::Administration {
@@ -22,7 +22,7 @@ impl EmbeddedConfig {
     }
 }
 
-impl Preview for EmbeddedConfig {
+impl BrokerInternals for EmbeddedConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         Ok(preview_embedded(&at.sender(), event, key))
     }

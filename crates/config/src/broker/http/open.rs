@@ -14,7 +14,7 @@ use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
 
-use crate::broker::{At, BrokerConfig, DestinationConfig, Destinations, Preview, Target, Work};
+use crate::broker::{At, BrokerConfig, BrokerInternals, DestinationConfig, Destinations, Target, Work};
 use crate::checker::Checker;
 
 impl DestinationConfig {
@@ -24,7 +24,7 @@ impl DestinationConfig {
     }
 }
 
-impl Preview for Options {
+impl BrokerInternals for Options {
     fn preview(&self, at: At<'_>, event: &Event, _: &str) -> Result<WireMessage, String> {
         preview_http(self, at.name, event)
     }

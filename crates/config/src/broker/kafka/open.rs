@@ -1,5 +1,5 @@
 //! Converts the validated config of a Kafka destination to the clients and options of its adapter in
-//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`Preview`], which document the methods.
+//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`BrokerInternals`], which document the methods.
 //!
 //! On Kafka, a route key is a topic, and a "queue" is a consumer group.
 
@@ -19,7 +19,9 @@ use consign_store::SourceTable;
 use consign_store::introspection::Column;
 
 use super::{KafkaConfig, debezium, routes};
-use crate::broker::{At, BrokerConfig, Destinations, NeededSetting, Preview, Target, TargetProbe, Work};
+use crate::broker::{
+    At, BrokerConfig, BrokerInternals, Destinations, NeededSetting, Target, TargetProbe, Work,
+};
 use crate::checker::Checker;
 
 impl KafkaConfig {
@@ -81,7 +83,7 @@ impl KafkaConfig {
     }
 }
 
-impl Preview for KafkaConfig {
+impl BrokerInternals for KafkaConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         preview_kafka(
             &self.destination_options(at),

@@ -1,5 +1,5 @@
 //! Converts the validated config of a RabbitMQ destination to the clients and options of its adapter in
-//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`Preview`], which document the methods.
+//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`BrokerInternals`], which document the methods.
 //!
 //! A route key is the routing key for the destination's exchange. Without an exchange, it is the name of a queue.
 
@@ -19,7 +19,7 @@ use consign_core::finding::Finding;
 use super::{
     RabbitMqConfig, connect_options, dead_letters, errors, order, reach, timeout_in_milliseconds, topology,
 };
-use crate::broker::{At, BrokerConfig, Preview, Reach, Reader, TargetProbe, Work};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Reach, Reader, TargetProbe, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 use crate::section::order::OrderPromise;
@@ -48,7 +48,7 @@ impl RabbitMqConfig {
     }
 }
 
-impl Preview for RabbitMqConfig {
+impl BrokerInternals for RabbitMqConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         let options = self.destination_options(at).map_err(|error| error.to_string())?;
         preview_rabbitmq(&options, self.lean_properties, event, key)

@@ -44,13 +44,13 @@ pub(super) fn read_tls(checker: &mut Checker<'_>, key: &str, word: Option<&str>,
 }
 
 /// The unvalidated credentials.
-pub(super) struct Login {
+pub(super) struct AccessKeys {
     pub access_key: Option<String>,
     pub secret_key: Option<String>,
     pub password_file: Option<String>,
 }
 
-impl Login {
+impl AccessKeys {
     /// Returns the URL of a name server with these credentials.
     pub fn read(self, checker: &mut Checker<'_>, key: &str, name_server: &Address) -> Option<ConnectionUrl> {
         // The config paths, for errors.

@@ -1,5 +1,5 @@
 //! Converts the validated config of a RocketMQ destination to the clients and options of its adapter in
-//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`Preview`], which document the methods.
+//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`BrokerInternals`], which document the methods.
 //!
 //! On RocketMQ, a route key is a topic, and a "queue" is a consumer group. A destination with a `url` uses a gRPC
 //! *proxy*. One without is *classic*: it finds the brokers through name servers, and can only publish.
@@ -28,7 +28,9 @@ use consign_core::route::{DestinationName, Route};
 use super::classic::NEEDS_PROXY;
 use super::connect::{admin, connect_options, destination_options, order_lost, source_options, topology};
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
-use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Reader, Target, TargetProbe, Work};
+use crate::broker::{
+    At, BrokerConfig, BrokerInternals, Destinations, Reach, Reader, Target, TargetProbe, Work,
+};
 use crate::checker::Checker;
 use crate::internal::rocketmq_lookup_admin;
 use crate::section::order::OrderPromise;
@@ -78,7 +80,7 @@ fn message_ids(At { config, name }: At<'_>) -> MessageIds {
     }
 }
 
-impl Preview for RocketMqConfig {
+impl BrokerInternals for RocketMqConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         let preview = if self.is_classic() { preview_classic } else { preview_rocketmq };
         let options = self.destination_options(at).map_err(|error| error.to_string())?;

@@ -1,5 +1,5 @@
 //! Converts the validated config of an SQS or SNS destination to the clients and options of its adapter in
-//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`Preview`], which document the methods.
+//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`BrokerInternals`], which document the methods.
 //!
 //! A route key is the name of a queue on SQS, and of a topic on SNS. Consumers read SQS queues in both cases.
 
@@ -15,7 +15,7 @@ use consign_core::route::{DestinationName, Route, RouteTable, Rule, Template};
 
 use super::AwsConfig;
 use crate::TlsFiles;
-use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Target, TargetProbe, Work};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Destinations, Reach, Target, TargetProbe, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 use crate::section::order::OrderPromise;
@@ -70,7 +70,7 @@ fn needs_subscriber(routes: &RouteTable, destination: &DestinationName, topic: &
     rules.is_empty() || rules.iter().any(|rule| !routes.has_optional_subscribers(rule))
 }
 
-impl Preview for AwsConfig {
+impl BrokerInternals for AwsConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         preview_aws(&self.broker, &at.sender(), event, key)
     }

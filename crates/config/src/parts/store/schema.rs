@@ -60,7 +60,7 @@ impl Store {
     }
 
     /// Returns the sets of tables that the config needs. A database can appear several times.
-    fn parts(&self, config: &Config) -> anyhow::Result<Vec<Part>> {
+    fn parts(&self, config: &Config) -> anyhow::Result<Vec<TableSet>> {
         let mut parts = Vec::new();
         if config.produces() {
             for outbox in &config.outboxes {
@@ -74,7 +74,7 @@ impl Store {
                     Some(false) => schema,
                     None => with_exact_payload(schema),
                 };
-                parts.push(Part {
+                parts.push(TableSet {
                     schema,
                     database: outbox.database.as_ref().map(|_| outbox.name.clone()),
                     outbox: (config.outboxes.len() > 1).then(|| outbox.name.clone()),
@@ -95,20 +95,20 @@ impl Store {
             schemas.push(Schema::new(self.home.clone()).with_transactions());
         }
         schemas.push(Schema::new(self.home.clone()).with_operations());
-        parts.extend(schemas.into_iter().map(|schema| Part { schema, database: None, outbox: None }));
+        parts.extend(schemas.into_iter().map(|schema| TableSet { schema, database: None, outbox: None }));
         Ok(parts)
     }
 }
 
 /// The tables of one outbox, or another set of tables in the database of `[store]`.
-struct Part {
+struct TableSet {
     schema: Schema,
     database: DatabaseName,
     /// The name of its outbox, if the config has several.
     outbox: Option<String>,
 }
 
-impl Part {
+impl TableSet {
     fn describe(&self) -> String {
         match (&self.database, &self.outbox) {
             (Some(outbox), _) => format!("the database of outbox {outbox:?}"),
@@ -123,7 +123,7 @@ impl Part {
 }
 
 /// The pending migration of each part of a config, or why it could not be planned.
-pub struct MigrationPlan(Vec<(Part, anyhow::Result<Migration>)>);
+pub struct MigrationPlan(Vec<(TableSet, anyhow::Result<Migration>)>);
 
 impl MigrationPlan {
     /// Plans the migration. With several outboxes, a part that fails does not stop the others.
@@ -136,7 +136,7 @@ impl MigrationPlan {
         Ok(Self(plan.into_all()?.into_iter().map(|(part, planned)| (part, Ok(planned))).collect()))
     }
 
-    fn into_all(self) -> anyhow::Result<Vec<(Part, Migration)>> {
+    fn into_all(self) -> anyhow::Result<Vec<(TableSet, Migration)>> {
         self.0.into_iter().map(|(part, planned)| Ok((part, planned?))).collect()
     }
 
@@ -180,7 +180,7 @@ impl MigrationPlan {
 
 /// Combines the migrations of the parts into one for each database.
 fn merge(
-    parts: impl IntoIterator<Item = (impl Borrow<Part>, Migration)>,
+    parts: impl IntoIterator<Item = (impl Borrow<TableSet>, Migration)>,
 ) -> BTreeMap<DatabaseName, Migration> {
     let mut migrations = BTreeMap::<DatabaseName, Migration>::new();
     for (part, planned) in parts {

@@ -41,7 +41,7 @@ pub fn login_key(database: &Database) -> Option<LoginKey> {
 
 /// The databases of a config on one server.
 #[derive(Default)]
-struct Server<'c> {
+struct ServerUsage<'c> {
     /// An outbox for each login. `None` stands for `[store]`.
     logins: BTreeMap<String, Option<&'c OutboxConfig>>,
     /// Whether the database of `[store]`, in which consumers run their handlers, is on this server.
@@ -51,8 +51,8 @@ struct Server<'c> {
 }
 
 /// Returns the servers of a config by address.
-fn group_by_server(config: &Config) -> BTreeMap<String, Server<'_>> {
-    let mut servers = BTreeMap::<String, Server<'_>>::new();
+fn group_by_server(config: &Config) -> BTreeMap<String, ServerUsage<'_>> {
+    let mut servers = BTreeMap::<String, ServerUsage<'_>>::new();
     let shards = config.outboxes.iter().filter_map(|it| Some((it.database.as_ref()?, Some(it))));
     for (database, outbox) in std::iter::once((&config.store.database, None)).chain(shards) {
         let Some(LoginKey { server, login }) = login_key(database) else { continue };
@@ -91,7 +91,7 @@ impl Store {
     /// answer.
     async fn identify(
         &self,
-        server: &Server<'_>,
+        server: &ServerUsage<'_>,
     ) -> Result<Option<ServerIdentity>, consign_core::ports::StoreError> {
         const TRIED_MAX: usize = 5;
         let asking = server.logins.values().take(TRIED_MAX).map(|outbox| {
@@ -106,7 +106,7 @@ impl Store {
     fn connection_finding(
         &self,
         config: &Config,
-        server: &Server<'_>,
+        server: &ServerUsage<'_>,
         identity: &ServerIdentity,
         subject: &str,
     ) -> Option<Finding> {

@@ -5,7 +5,7 @@ use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 
 use crate::Config;
 use crate::checker::Checker;
-use crate::consumer::{Context, check_push_destination};
+use crate::consumer::{ConsumerContext, check_push_destination};
 use crate::raw::RawConsumer;
 
 /// The keys with which consign would recognize a duplicate.
@@ -24,7 +24,7 @@ pub fn is_direct(consumer: &RawConsumer) -> bool {
 pub fn add_routes(
     checker: &mut Checker<'_>,
     consumers: &[RawConsumer],
-    context: &Context<'_>,
+    context: &ConsumerContext<'_>,
     mut routes: RouteTable,
 ) -> RouteTable {
     for (index, consumer) in consumers.iter().enumerate().filter(|(_, consumer)| is_direct(consumer)) {

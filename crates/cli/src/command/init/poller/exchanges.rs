@@ -10,9 +10,9 @@ use anyhow::ensure;
 use consign_core::internal::shell_word;
 use consign_store::introspection::ColumnKind;
 
-use super::objects::Server;
-use super::route::{Route, ask_routing_key};
-use super::rows::Rows;
+use super::objects::ReachedBroker;
+use super::route::{PollerRoute, ask_routing_key};
+use super::rows::PollerRows;
 use crate::command::init::arguments::PollerArguments;
 use crate::command::init::draft::{Draft, Usage, usage};
 use crate::command::preview::messages;
@@ -24,8 +24,8 @@ const NO_EXCHANGE: &str = "amq.default";
 pub async fn ask(
     draft: &Draft,
     flags: &PollerArguments,
-    rows: &Rows<'_>,
-    server: &Server,
+    rows: &PollerRows<'_>,
+    server: &ReachedBroker,
 ) -> anyhow::Result<Option<String>> {
     for column in rows.columns.iter().filter(|column| column.kind == ColumnKind::Text) {
         let name = &column.name;
@@ -73,9 +73,9 @@ pub async fn ask(
 pub async fn plan_routes(
     draft: &mut Draft,
     flags: &PollerArguments,
-    rows: &Rows<'_>,
+    rows: &PollerRows<'_>,
     name: &str,
-) -> anyhow::Result<Vec<Route>> {
+) -> anyhow::Result<Vec<PollerRoute>> {
     let table = &rows.table;
     let name = &rows
         .column(name)
@@ -140,7 +140,7 @@ pub async fn plan_routes(
     draft.notes.push(format!(
         "a row whose {name} is not one of {values:?} waits until you add a destination and a route for it."
     ));
-    let route = |value: String| Route {
+    let route = |value: String| PollerRoute {
         exchange: if value == NO_EXCHANGE {
             flags.exchange.clone().unwrap_or_default()
         } else {

@@ -15,8 +15,8 @@ use consign_config::{DestinationConfig, RocketMqConfig, topology};
 use consign_core::finding::{Finding, Severity};
 use toml::Table;
 
-use super::route::{Broker, Route};
-use super::rows::{Rows, resolve};
+use super::route::{PollerBroker, PollerRoute};
+use super::rows::{PollerRows, resolve};
 use crate::command::init::arguments::Arguments;
 use crate::command::init::draft::{Draft, Usage, usage};
 use crate::command::init::{destination_keys, mode};
@@ -25,21 +25,21 @@ use crate::command::init::{destination_keys, mode};
 const EXCHANGES_MAX: usize = 64;
 
 /// A broker that has answered.
-pub struct Server {
-    broker: Broker,
+pub struct ReachedBroker {
+    broker: PollerBroker,
     /// The config's lines for the connection.
     connection_lines: String,
     /// A draft that ends with a destination without any objects.
     probe: Draft,
 }
 
-impl Server {
+impl ReachedBroker {
     /// Fails unless the broker answers. Adds no text to `draft`: the connection's lines are set aside, because
     /// [`Self::write`] repeats them for each destination.
     pub async fn connect(
         draft: &mut Draft,
         arguments: &Arguments,
-        broker: Broker,
+        broker: PollerBroker,
         url: &str,
     ) -> anyhow::Result<Self> {
         let end = draft.text.len();
@@ -54,7 +54,7 @@ impl Server {
     /// Returns the config's entry for an object of which only the name is known.
     fn entry(&self, name: &str) -> Table {
         let mut entry = Table::from_iter([("name".into(), name.into())]);
-        if self.broker == Broker::RabbitMq {
+        if self.broker == PollerBroker::RabbitMq {
             entry.insert("declared_elsewhere".into(), true.into());
         }
         entry
@@ -112,7 +112,7 @@ impl Server {
 
     async fn require(&self, noun: &str, names: &BTreeSet<String>) -> anyhow::Result<()> {
         let Some(name) = self.missing(noun, names).await?.pop_first() else { return Ok(()) };
-        let fix = if self.broker == Broker::RocketMq {
+        let fix = if self.broker == PollerBroker::RocketMq {
             "correct its name or --name-server, or create it with mqadmin updateTopic"
         } else {
             "correct its name or --broker, or start the consumer that creates it"
@@ -121,7 +121,12 @@ impl Server {
     }
 
     /// Writes a destination for each exchange, and the routes.
-    pub async fn write(&self, draft: &mut Draft, routes: &[Route], rows: &Rows<'_>) -> anyhow::Result<()> {
+    pub async fn write(
+        &self,
+        draft: &mut Draft,
+        routes: &[PollerRoute],
+        rows: &PollerRows<'_>,
+    ) -> anyhow::Result<()> {
         // The empty name stands for RabbitMQ's default exchange, and for a broker that has no exchanges.
         let exchanges: BTreeSet<String> = routes.iter().map(|route| route.exchange.clone()).collect();
         ensure!(
@@ -176,13 +181,13 @@ impl Server {
     async fn find_targets(
         &self,
         draft: &mut Draft,
-        routes: &[Route],
-        rows: &Rows<'_>,
+        routes: &[PollerRoute],
+        rows: &PollerRows<'_>,
     ) -> anyhow::Result<BTreeSet<String>> {
         let noun = self.broker.noun();
         let direct = routes.iter().filter(|route| route.exchange.is_empty());
         let named: BTreeSet<String> =
-            direct.map(Route::key).filter(|key| !key.contains('{')).map(Into::into).collect();
+            direct.map(PollerRoute::key).filter(|key| !key.contains('{')).map(Into::into).collect();
         self.require(noun, &named).await?;
 
         // Route the latest events, to find their targets, the types without a route, and the routes without an

@@ -1,13 +1,13 @@
 //! Describes where an existing poller publishes: the kind of broker, and the route of each event type.
 //!
-//! The *poller* is the program that consign replaces. `consign init` writes each [`Route`] as a `[[route]]`.
+//! The *poller* is the program that consign replaces. `consign init` writes each [`PollerRoute`] as a `[[route]]`.
 
 use crate::command::init::arguments::PollerArguments;
 use crate::command::init::draft::Draft;
 
 /// The brokers on which a poller can have consumers.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Broker {
+pub enum PollerBroker {
     RabbitMq,
     Kafka,
     RocketMq,
@@ -15,7 +15,7 @@ pub enum Broker {
     Sns,
 }
 
-impl Broker {
+impl PollerBroker {
     pub fn of(scheme: &str) -> Option<Self> {
         Some(match scheme {
             "amqp" | "amqps" => Self::RabbitMq,
@@ -48,7 +48,7 @@ impl Broker {
 }
 
 /// Where the events of one type go.
-pub struct Route {
+pub struct PollerRoute {
     pub event_type: String,
     /// Empty for RabbitMQ's default exchange, and for other brokers.
     pub exchange: String,
@@ -56,7 +56,7 @@ pub struct Route {
     pub key: Option<String>,
 }
 
-impl Route {
+impl PollerRoute {
     /// Returns the `key` of the `[[route]]`, which also applies to a row whose own key is NULL or empty.
     pub fn key(&self) -> &str {
         match &self.key {

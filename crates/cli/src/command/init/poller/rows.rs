@@ -17,14 +17,14 @@ use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
 use consign_store::{Database, SourceTable};
 
-use super::route::Route;
+use super::route::PollerRoute;
 use crate::command::init::draft::{Draft, usage};
 use crate::command::preview::messages;
 
 /// The number of rows from which a column's values are taken.
 const SAMPLED_ROWS: u64 = 100_000;
 
-pub struct Rows<'a> {
+pub struct PollerRows<'a> {
     database: Option<&'a Database>,
     pub table: Identifier,
     pub columns: Vec<Column>,
@@ -39,7 +39,7 @@ pub struct Rows<'a> {
     pub events: Vec<Event>,
 }
 
-impl<'a> Rows<'a> {
+impl<'a> PollerRows<'a> {
     /// Reads the table that the draft describes.
     pub async fn read(draft: &Draft, database: Option<&'a Database>) -> anyhow::Result<Self> {
         let config = draft.config()?;
@@ -136,7 +136,11 @@ impl<'a> Rows<'a> {
     /// Fails if a column that the config does not use may say where each row goes. For example, with
     /// `--topic orders`, a column with the values `orders` and `orders,audit` suggests that some rows also go
     /// elsewhere.
-    pub async fn reject_unused_destinations(&self, draft: &Draft, routes: &[Route]) -> anyhow::Result<()> {
+    pub async fn reject_unused_destinations(
+        &self,
+        draft: &Draft,
+        routes: &[PollerRoute],
+    ) -> anyhow::Result<()> {
         let Some(source) = draft.config()?.outboxes.remove(0).append_only else { return Ok(()) };
         let used = SourceTable::COLUMNS.into_iter().filter_map(|standard| source.column(standard));
         let used = used.chain(&source.payload_columns).chain(&source.accepted);
@@ -170,7 +174,7 @@ impl<'a> Rows<'a> {
     }
 
     /// Fails if the inferred key column would send a row elsewhere than the flags say.
-    pub fn reject_overridden(&self, routes: &[Route]) -> anyhow::Result<()> {
+    pub fn reject_overridden(&self, routes: &[PollerRoute]) -> anyhow::Result<()> {
         let Some(column) = &self.key_column else { return Ok(()) };
         for event in &self.events {
             let Some(own) = &event.route_key else { continue };
@@ -192,7 +196,10 @@ impl<'a> Rows<'a> {
 }
 
 /// Returns an event's route and route key, as the relay would find them.
-pub fn resolve<'r>(routes: &'r [Route], event: &Event) -> anyhow::Result<Option<(&'r Route, String)>> {
+pub fn resolve<'r>(
+    routes: &'r [PollerRoute],
+    event: &Event,
+) -> anyhow::Result<Option<(&'r PollerRoute, String)>> {
     let destination = DestinationName::new("main");
     for route in routes {
         let key = Template::parse(route.key()).map_err(usage)?;

@@ -4,7 +4,7 @@
 //! names, or else one that is inferred from names, types and sampled values. A list of names or words is one string,
 //! separated by spaces.
 //!
-//! `consign init` calls [`Content::find`] after it has found the [`Marker`], the columns that show whether a row
+//! `consign init` calls [`MessageColumns::find`] after it has found the [`SentMarker`], the columns that show whether a row
 //! was sent. [`Facts`] has the table's definition and samples. An error [`Stop`] may only mean that a sample or an
 //! answer is missing, in which case the caller gets it and calls again.
 
@@ -17,7 +17,7 @@ use consign_store::{SourceTable, headers};
 
 use super::facts::{Facts, Stop};
 use super::given::{Given, given};
-use super::marker::Marker;
+use super::marker::SentMarker;
 use super::name::{Name, holds_time, is_among, is_attempts, is_last_error, is_usable};
 use crate::command::init::arguments::Arguments;
 use crate::command::init::draft::{Draft, one_or_list};
@@ -70,7 +70,7 @@ const HEADER_NAMES: &str = "traceparent tracestate traceid correlationid causati
 const TYPE_FIELDS: [&str; 3] = ["eventType", "event_type", "type"];
 
 /// The columns from which the relay builds a message.
-pub struct Content<'t> {
+pub struct MessageColumns<'t> {
     /// The event id: one column, or the columns of a composite key.
     pub id: Vec<&'t Column>,
     /// The payload column, or the columns that form a JSON object.
@@ -86,10 +86,10 @@ pub struct Content<'t> {
     free: Vec<&'t Column>,
 }
 
-impl<'t> Content<'t> {
+impl<'t> MessageColumns<'t> {
     /// Assigns columns in this order: the id, the other standard columns, the payload and the headers. The payload
     /// comes late, because it may be made of the columns that are left.
-    pub fn find(arguments: &Arguments, table: &'t Facts, marker: &Marker<'t>) -> Result<Self, Stop> {
+    pub fn find(arguments: &Arguments, table: &'t Facts, marker: &SentMarker<'t>) -> Result<Self, Stop> {
         let columns = table.columns.iter().map(|(column, _)| column);
         // A column can be the tag or the keys in addition to another meaning.
         let reserving_flags =

@@ -27,7 +27,7 @@ pub struct Facts {
     pub columns: Vec<(Column, bool)>,
     /// The columns of each unique key. Shorter keys come first.
     pub keys: Vec<Vec<String>>,
-    pub samples: Vec<(Sample, ValueCounts)>,
+    pub samples: Vec<(GroupQuery, ValueCounts)>,
     /// By column, the values that its type or a constraint allows; none if it allows any.
     pub allowed: BTreeMap<String, Vec<String>>,
     /// By the text of the question.
@@ -36,7 +36,7 @@ pub struct Facts {
 
 /// A query that groups rows by their values and counts each group, like `GROUP BY`.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Sample {
+pub struct GroupQuery {
     pub columns: Vec<Column>,
     /// A further column to group by, but only by whether it is NULL.
     pub presence: Option<Column>,
@@ -45,7 +45,7 @@ pub struct Sample {
     pub depth: u64,
 }
 
-impl Sample {
+impl GroupQuery {
     pub fn of(column: &Column, filters: &[RowFilter], depth: u64) -> Self {
         Self { columns: vec![column.clone()], presence: None, filters: filters.to_vec(), depth }
     }
@@ -54,7 +54,7 @@ impl Sample {
 /// A fact that the inference lacks.
 #[derive(Debug)]
 pub enum Need {
-    Sample(Box<Sample>),
+    Sample(Box<GroupQuery>),
     AllowedValues(Box<Column>),
     Answer {
         question: String,
@@ -103,14 +103,14 @@ impl Facts {
     }
 
     /// Returns the result of `sample`, or stops the inference so that the caller reads it.
-    pub fn counts(&self, sample: Sample) -> Result<&ValueCounts, Stop> {
+    pub fn counts(&self, sample: GroupQuery) -> Result<&ValueCounts, Stop> {
         let found = self.samples.iter().find(|(known, _)| *known == sample);
         found.map(|(_, counts)| counts).ok_or_else(|| Stop::Needs(Need::Sample(Box::new(sample))))
     }
 
     /// Returns a few distinct values of a column, cut to 300 characters.
     pub fn values(&self, column: &Column, filters: &[RowFilter]) -> Result<Vec<String>, Stop> {
-        let counts = self.counts(Sample::of(column, filters, FEW_ROWS))?;
+        let counts = self.counts(GroupQuery::of(column, filters, FEW_ROWS))?;
         Ok(counts.iter().filter_map(|(values, _)| values[0].clone()).collect())
     }
 

@@ -23,10 +23,10 @@ use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
 use toml::Value;
 
-use super::facts::{ALL_ROWS, Facts, MANY_ROWS, Sample, Stop};
+use super::facts::{ALL_ROWS, Facts, GroupQuery, MANY_ROWS, Stop};
 use super::given::{Given, given};
 use super::name::{Name, holds_time, is_attempts, is_last_error, is_usable};
-use super::values::{Meanings, NEGATED_STEMS, SENT_STEMS};
+use super::values::{NEGATED_STEMS, SENT_STEMS, ValueMeanings};
 use crate::command::init::arguments::Arguments;
 use crate::command::init::draft::{Draft, one_or_list};
 
@@ -38,7 +38,7 @@ const STATUS_WORDS: &str = "status state name code id outbox event message msg p
 /// The settings `pending`, `sent`, `failed` and `ignored` of `[outbox.source]`. All are empty if the table has no
 /// marker.
 #[derive(Default)]
-pub struct Marker<'t> {
+pub struct SentMarker<'t> {
     /// A row is pending while each of these columns has one of its values.
     pub pending: Vec<(&'t Column, Vec<Value>)>,
     /// The values that the relay writes after a publish. Empty if sent rows are deleted.
@@ -82,7 +82,7 @@ fn is_last_change(column: &Column) -> bool {
     Name::new(&column.name).time_subject("updated update modified lastupdated lastmodified").is_some()
 }
 
-impl<'t> Marker<'t> {
+impl<'t> SentMarker<'t> {
     /// Infers the marker, and adds the values of `--sent` and `--pending`.
     pub fn find(arguments: &Arguments, table: &'t Facts) -> Result<Self, Stop> {
         let mut marker = Self::infer(arguments, table)?;
@@ -197,13 +197,14 @@ impl<'t> Marker<'t> {
         sent_flag: Option<&Column>,
         time: Option<&Column>,
     ) -> Result<(), Stop> {
-        let mut sample = Sample { presence: time.cloned(), ..Sample::of(state, &self.filters, ALL_ROWS) };
+        let mut sample =
+            GroupQuery { presence: time.cloned(), ..GroupQuery::of(state, &self.filters, ALL_ROWS) };
         sample.columns.extend(sent_flag.cloned());
         // Each entry is a combination of values with its number of rows. `values[0]` is the state, and the rest are
         // those of `sent_flag` and `time`, if the table has them.
         let counts = table.counts(sample)?;
         let stored: Vec<Option<String>> = counts.iter().map(|(values, _)| values[0].clone()).collect();
-        let meanings = Meanings::find(arguments, table, state, &stored)?;
+        let meanings = ValueMeanings::find(arguments, table, state, &stored)?;
 
         let is_contradiction = |values: &[Option<String>]| {
             let is_set = |value: &Option<String>| value.as_ref().is_some_and(|it| truth(it) != Some(false));
@@ -387,7 +388,7 @@ pub fn has_marker_values(table: &Facts, column: &Column) -> Result<bool, Stop> {
     {
         return Ok(false);
     }
-    let counts = table.counts(Sample::of(column, &[], MANY_ROWS))?;
+    let counts = table.counts(GroupQuery::of(column, &[], MANY_ROWS))?;
     let values: Vec<&str> = counts.iter().filter_map(|(values, _)| values[0].as_deref()).collect();
     // `values` lacks only the entry for NULL.
     let is_partly_set = !values.is_empty() && values.len() < counts.len();

@@ -9,16 +9,16 @@ mod tests;
 
 use consign_store::SourceTable;
 
-use super::content::{Content, PROPERTIES};
-use super::facts::{Facts, MANY_ROWS, Sample, Stop};
-use super::marker::{Marker, has_marker_values, is_defined_like_marker};
+use super::content::{MessageColumns, PROPERTIES};
+use super::facts::{Facts, GroupQuery, MANY_ROWS, Stop};
+use super::marker::{SentMarker, has_marker_values, is_defined_like_marker};
 use crate::command::init::arguments::Arguments;
 
 pub struct Proposal<'t> {
     /// The columns that show whether a row was sent.
-    pub marker: Marker<'t>,
+    pub marker: SentMarker<'t>,
     /// The columns from which a message is built.
-    pub content: Content<'t>,
+    pub content: MessageColumns<'t>,
     /// Debezium's table has no marker and gets the shorter section `[outbox.append_only]`.
     pub is_debezium: bool,
     /// Set if the relay would delete sent rows although no flag asks for that: the columns that may be a marker.
@@ -34,8 +34,8 @@ pub fn infer<'t>(table: &'t Facts, arguments: &Arguments) -> Result<Proposal<'t>
             format!("--column {other} is not a standard column: use one of {}", known.join(", ")).into()
         );
     }
-    let marker = Marker::find(arguments, table)?;
-    let content = Content::find(arguments, table, &marker)?;
+    let marker = SentMarker::find(arguments, table)?;
+    let content = MessageColumns::find(arguments, table, &marker)?;
     let is_debezium = marker.pending.is_empty() && !table.is_file && content.is_debeziums(arguments);
     let deletes_unasked = !marker.keeps_rows() && !arguments.delete_sent;
     let possible_markers = deletes_unasked.then(|| possible_markers(table, &content, &marker)).transpose()?;
@@ -45,15 +45,18 @@ pub fn infer<'t>(table: &'t Facts, arguments: &Arguments) -> Result<Proposal<'t>
 /// Returns the columns that may be the marker of a table without a known one. The relay would delete that table's rows.
 fn possible_markers<'t>(
     table: &'t Facts,
-    content: &Content<'_>,
-    marker: &Marker<'_>,
+    content: &MessageColumns<'_>,
+    marker: &SentMarker<'_>,
 ) -> Result<Vec<&'t str>, Stop> {
     let mut names = Vec::new();
     for (column, _) in &table.columns {
         let may_be_marker = if content.column("created_at") == Some(column) {
             // A real creation time is never NULL. If this one is, a name such as `publication_date` was misread,
             // and the column may be the time of sending.
-            table.counts(Sample::of(column, &[], MANY_ROWS))?.iter().any(|(values, _)| values[0].is_none())
+            table
+                .counts(GroupQuery::of(column, &[], MANY_ROWS))?
+                .iter()
+                .any(|(values, _)| values[0].is_none())
         } else {
             (!content.has_role(column) || marker.is_filter(column))
                 && (is_defined_like_marker(column, table.is_file) || has_marker_values(table, column)?)

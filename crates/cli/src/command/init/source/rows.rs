@@ -10,7 +10,7 @@ use consign_core::ports::StoreError;
 use consign_store::internal::{Contradiction, ContradictionKind as Kind, find_contradictions};
 use consign_store::mapping::Identifier;
 
-use super::marker::Marker;
+use super::marker::SentMarker;
 use crate::command::init::arguments::Arguments;
 use crate::command::init::draft::{Draft, Usage};
 use crate::command::init::existing::Existing;
@@ -21,7 +21,7 @@ pub async fn confirm(
     draft: &mut Draft,
     arguments: &Arguments,
     table: &Existing<'_>,
-    marker: &Marker<'_>,
+    marker: &SentMarker<'_>,
 ) -> anyhow::Result<()> {
     // A column by which `--pending` selects rows is already explained.
     let mut accepted: Vec<String> = marker.filters.iter().map(|(name, _)| name.as_str().into()).collect();

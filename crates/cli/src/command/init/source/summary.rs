@@ -14,13 +14,13 @@ use serde_json::{Value, json};
 /// The part of the first payload that `--json` shows in `first_message`.
 const PAYLOAD_BYTES_MAX: usize = 300;
 
-pub struct Summary {
+pub struct SourceSummary {
     pub lines: Vec<String>,
     /// The same for `--json`.
     pub document: Value,
 }
 
-impl Summary {
+impl SourceSummary {
     pub fn new(config: &Config, survey: &SourceSurvey) -> Self {
         let table = config.outboxes[0].append_only.as_ref().expect("only a source table has a survey");
         let mut lines = describe_marker(table);

@@ -26,7 +26,7 @@ const MEANINGS: &str = "NEW, SENDING, SENT, DEAD, DISCARDED or ignore";
 const NULL: &str = "NULL";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Meaning {
+enum ValueMeaning {
     Pending,
     /// The earlier poller was publishing the row. The value is in no setting, so `doctor` reports such rows.
     InProgress,
@@ -35,7 +35,7 @@ enum Meaning {
     Ignored,
 }
 
-impl Meaning {
+impl ValueMeaning {
     fn parse(word: &str) -> Result<Self, String> {
         Ok(match word.to_ascii_uppercase().as_str() {
             "NEW" => Self::Pending,
@@ -49,16 +49,16 @@ impl Meaning {
 }
 
 /// The meanings of the values of one column.
-pub struct Meanings {
+pub struct ValueMeanings {
     /// In the order in which the values got their meanings. The relay writes the first sent and the first failed
     /// value.
-    known: Vec<(String, Meaning)>,
+    known: Vec<(String, ValueMeaning)>,
     /// Whether the column holds booleans, which are spelled `false` and `true` here.
     is_boolean: bool,
     is_numeric: bool,
 }
 
-impl Meanings {
+impl ValueMeanings {
     /// Gives a meaning to every value that a row has, and to the column's default. `stored` are the values that rows
     /// have, with `None` for NULL.
     pub fn find(
@@ -101,7 +101,7 @@ impl Meanings {
         for (meaning, value) in &arguments.status {
             let value = meanings.normalize(Some(value));
             check_allowed(&meanings, &value)?;
-            meanings.add(value, Meaning::parse(meaning)?)?;
+            meanings.add(value, ValueMeaning::parse(meaning)?)?;
         }
         meanings.infer_flag(column, &values, default.as_deref());
         meanings.infer_words(&values, &stored);
@@ -117,14 +117,15 @@ impl Meanings {
             let flag = format!(
                 "--status MEANING=VALUE for each of {unexplained:?}; only rows with a NEW value are published"
             );
-            table
-                .answer(&question, &flag, |meaning| meanings.add(value.clone(), Meaning::parse(meaning)?))?;
+            table.answer(&question, &flag, |meaning| {
+                meanings.add(value.clone(), ValueMeaning::parse(meaning)?)
+            })?;
         }
         // The config needs a value for pending rows, and one for sent rows unless they are deleted.
         for (meaning, word, state) in
-            [(Meaning::Pending, "NEW", "pending"), (Meaning::Sent, "SENT", "published")]
+            [(ValueMeaning::Pending, "NEW", "pending"), (ValueMeaning::Sent, "SENT", "published")]
         {
-            let is_needed = meaning == Meaning::Pending || !arguments.delete_sent;
+            let is_needed = meaning == ValueMeaning::Pending || !arguments.delete_sent;
             if is_needed && meanings.with(meaning).next().is_none() {
                 let question = format!("Which value of {subject} marks a {state} event?");
                 table.answer(&question, &format!("--status {word}=VALUE"), |value| {
@@ -153,16 +154,16 @@ impl Meanings {
         }
     }
 
-    fn meaning_of(&self, value: &str) -> Option<Meaning> {
+    fn meaning_of(&self, value: &str) -> Option<ValueMeaning> {
         self.known.iter().find(|(known, _)| known == value).map(|(_, meaning)| *meaning)
     }
 
     /// Returns the values that have this meaning.
-    fn with(&self, meaning: Meaning) -> impl Iterator<Item = &str> {
+    fn with(&self, meaning: ValueMeaning) -> impl Iterator<Item = &str> {
         self.known.iter().filter(move |(_, own)| *own == meaning).map(|(value, _)| value.as_str())
     }
 
-    fn add(&mut self, value: String, meaning: Meaning) -> Result<(), String> {
+    fn add(&mut self, value: String, meaning: ValueMeaning) -> Result<(), String> {
         match self.meaning_of(&value) {
             None => self.known.push((value, meaning)),
             Some(other) if other == meaning => {}
@@ -172,7 +173,7 @@ impl Meanings {
     }
 
     /// Adds the pair only if the value has no meaning yet, and the meaning has no value yet.
-    fn add_inferred(&mut self, value: &str, meaning: Meaning) {
+    fn add_inferred(&mut self, value: &str, meaning: ValueMeaning) {
         if self.meaning_of(value).is_none() && self.with(meaning).next().is_none() {
             self.known.push((value.into(), meaning));
         }
@@ -202,15 +203,15 @@ impl Meanings {
             [no, yes].map(|word| if is_upper_case { word.to_uppercase() } else { word.to_owned() });
 
         let false_is_pending = match (self.meaning_of(&no), self.meaning_of(&yes)) {
-            (Some(Meaning::Pending), _) | (_, Some(Meaning::Sent)) => true,
-            (Some(Meaning::Sent), _) | (_, Some(Meaning::Pending)) => false,
+            (Some(ValueMeaning::Pending), _) | (_, Some(ValueMeaning::Sent)) => true,
+            (Some(ValueMeaning::Sent), _) | (_, Some(ValueMeaning::Pending)) => false,
             _ if mentions_sending => !name.has_stem(NEGATED_STEMS) && !name.has("not"),
             _ if default.is_some() => default == Some(&no),
             _ => return,
         };
         let (pending, sent) = if false_is_pending { (no, yes) } else { (yes, no) };
-        self.add_inferred(&pending, Meaning::Pending);
-        self.add_inferred(&sent, Meaning::Sent);
+        self.add_inferred(&pending, ValueMeaning::Pending);
+        self.add_inferred(&sent, ValueMeaning::Sent);
 
         // Without a default, a producer that leaves the flag out writes NULL, so NULL means pending. If rows already
         // have NULL, the user is asked instead: those rows may be older than the column, and sent long ago.
@@ -219,7 +220,7 @@ impl Meanings {
             && default.is_none()
             && !values.iter().any(|value| value == NULL)
         {
-            self.known.push((NULL.into(), Meaning::Pending));
+            self.known.push((NULL.into(), ValueMeaning::Pending));
         }
     }
 
@@ -236,16 +237,18 @@ impl Meanings {
             }
         };
         if let Some(pending) = only(self, PENDING_VALUES) {
-            self.add_inferred(pending, Meaning::Pending);
+            self.add_inferred(pending, ValueMeaning::Pending);
         }
         // In Spring Modulith, PUBLISHED means pending. So such a word counts only beside a value for pending rows.
-        if let Some(sent) = only(self, SENT_VALUES).filter(|_| self.with(Meaning::Pending).next().is_some()) {
-            self.add_inferred(sent, Meaning::Sent);
+        if let Some(sent) =
+            only(self, SENT_VALUES).filter(|_| self.with(ValueMeaning::Pending).next().is_some())
+        {
+            self.add_inferred(sent, ValueMeaning::Sent);
         }
         // If rows have this value, the user is asked instead: the poller may still retry them, and consign would
         // not.
         if let Some(failed) = only(self, FAILED_VALUES).filter(|value| !stored.contains(value)) {
-            self.add_inferred(failed, Meaning::Failed);
+            self.add_inferred(failed, ValueMeaning::Failed);
         }
     }
 
@@ -259,25 +262,25 @@ impl Meanings {
     }
 
     pub fn is_pending(&self, stored: Option<&str>) -> bool {
-        self.meaning_of(&self.normalize(stored)) == Some(Meaning::Pending)
+        self.meaning_of(&self.normalize(stored)) == Some(ValueMeaning::Pending)
     }
 
     pub fn pending(&self) -> Vec<Value> {
-        self.with(Meaning::Pending).map(|value| self.typed(value)).collect()
+        self.with(ValueMeaning::Pending).map(|value| self.typed(value)).collect()
     }
 
     pub fn sent(&self) -> Option<Value> {
-        self.with(Meaning::Sent).next().map(|value| self.typed(value))
+        self.with(ValueMeaning::Sent).next().map(|value| self.typed(value))
     }
 
     pub fn failed(&self) -> Option<Value> {
-        self.with(Meaning::Failed).next().map(|value| self.typed(value))
+        self.with(ValueMeaning::Failed).next().map(|value| self.typed(value))
     }
 
     /// Returns the values that need no report, including further values for sent rows.
     pub fn ignored(&self) -> Vec<Value> {
-        self.with(Meaning::Ignored)
-            .chain(self.with(Meaning::Sent).skip(1))
+        self.with(ValueMeaning::Ignored)
+            .chain(self.with(ValueMeaning::Sent).skip(1))
             .map(|value| self.typed(value))
             .collect()
     }

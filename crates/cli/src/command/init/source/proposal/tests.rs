@@ -11,7 +11,7 @@ use toml::Value;
 use super::{Proposal, infer};
 use crate::command::init::arguments::Arguments;
 use crate::command::init::draft::Draft;
-use crate::command::init::source::facts::{Facts, Need, Sample, Stop};
+use crate::command::init::source::facts::{Facts, GroupQuery, Need, Stop};
 
 fn list<'c>(case: &'c Value, key: &str) -> Vec<&'c str> {
     case.get(key).and_then(Value::as_array).into_iter().flatten().map(|it| it.as_str().unwrap()).collect()
@@ -44,7 +44,7 @@ fn parse_column(definition: &str) -> (Column, bool) {
 }
 
 /// Counts the rows as a database would.
-fn count(rows: &[&str], sample: &Sample) -> ValueCounts {
+fn count(rows: &[&str], sample: &GroupQuery) -> ValueCounts {
     let mut counts = BTreeMap::<Vec<Option<String>>, u64>::new();
     for row in rows {
         let cells: BTreeMap<&str, &str> = row.split(' ').filter_map(|cell| cell.split_once('=')).collect();
