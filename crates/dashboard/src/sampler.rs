@@ -22,7 +22,7 @@ use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
 use consign_config::internal::QueueRefusal;
 use consign_config::parts::{Broker, Counter};
-use consign_config::{Config, ConsumerConfig, unhandled_name};
+use consign_config::{Config, ConsumerConfig, OutboxConfig, unhandled_name};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 use consign_operations::dead::dead_letter_queues;
@@ -142,59 +142,16 @@ pub fn poll_stores(
     tasks: &mut JoinSet<()>,
 ) {
     let mut polls: BTreeMap<String, Vec<Poll>> = BTreeMap::new();
-    let gauge = |metric: Metric, labels: &[(&'static str, &str)]| dashboard.registry.gauge(metric, labels);
     for (outbox, (name, opened)) in config.outboxes.iter().zip(outboxes) {
-        let own = ("outbox", name.as_str());
-        let events = ["new", "sending", "dead"].map(|status| gauge(EVENTS, &[own, ("status", status)]));
-        let of_store = polls.entry(store_of(outbox)).or_default();
-        let oldest = GaugeQuery::OldestPending(opened.table().clone(), name.clone());
-        of_store.push(Poll::new(oldest, vec![gauge(OLDEST_PENDING, &[own])]));
-
-        // A source table has four more gauges: its unsent rows, those that wait for `consign adopt`, those that
-        // the relay skips because it cannot read or change them, and those that another program deleted.
-        let source = outbox.append_only.clone().map(|it| Box::new((opened.table().intake(it.clone()), it)));
-        let states =
-            ["waiting", "not_adopted", "passed_by", "deleted_by_others"].iter().filter(|_| source.is_some());
-        let rows = states.map(|state| gauge(APPEND_ONLY_ROWS, &[own, ("state", state)]));
-        let gauges = events.into_iter().chain(rows).collect();
-        let pushes =
-            config.push_outbox().filter(|it| it.name == *name).map(|_| Arc::clone(&dashboard.config));
-        of_store.push(Poll::new(GaugeQuery::Unsent(opened.table().clone(), source, pushes), gauges));
-
-        let failing =
-            config.destinations.keys().map(|to| gauge(FAILING_EVENTS, &[("destination", to.as_str()), own]));
-        let stuck = std::iter::once(gauge(UNROUTED_EVENTS, &[own])).chain(failing).collect();
-        of_store.push(Poll::new(
-            GaugeQuery::Stuck(opened.table().clone(), name.clone(), Arc::clone(dashboard)),
-            stuck,
-        ));
-
-        for (provider, _) in config.providers() {
-            let open = ["doubtful", "doubled"]
-                .map(|kind| gauge(EFFECTS_OPEN, &[("destination", provider.as_str()), ("kind", kind), own]));
-            let query = GaugeQuery::Effects(
-                opened.table().clone(),
-                provider.to_string(),
-                Arc::clone(&dashboard.config),
-            );
-            of_store.push(Poll::new(query, open.into()));
-        }
-
-        let ordered = match opened {
-            RelayOutbox::Ordered(ordered, _) => Some(ordered),
-            RelayOutbox::Exclusive(leader) => leader.append_only().and_then(|source| source.ordered()),
-            RelayOutbox::Competing(_) => None,
-        };
-        if let Some(ordered) = ordered {
-            let order = [FREE_PARTITIONS, BLOCKED_AGGREGATES].map(|metric| gauge(metric, &[own]));
-            of_store.push(Poll::new(GaugeQuery::Order(ordered.clone()), order.into()));
-        }
+        let of_outbox = outbox_polls(config, outbox, name, opened, dashboard);
+        polls.entry(store_of(outbox)).or_default().extend(of_outbox);
     }
 
     if let Some(inbox) = inbox {
         let consumers = list_consumer_names(config);
         let open = consumers.iter().flat_map(|consumer| {
-            INBOX_KINDS.map(|kind| gauge(INBOX_OPEN, &[("consumer", consumer), ("kind", kind)]))
+            INBOX_KINDS
+                .map(|kind| dashboard.registry.gauge(INBOX_OPEN, &[("consumer", consumer), ("kind", kind)]))
         });
         let open = open.collect();
         let query = GaugeQuery::Open(inbox.clone(), consumers, Arc::clone(&dashboard.config));
@@ -203,6 +160,57 @@ pub fn poll_stores(
     for (store, polls) in polls {
         start(store.clone(), &store, polls, dashboard, tasks);
     }
+}
+
+fn outbox_polls(
+    config: &Config,
+    outbox: &OutboxConfig,
+    name: &str,
+    opened: &RelayOutbox,
+    dashboard: &Arc<Dashboard>,
+) -> Vec<Poll> {
+    let gauge = |metric: Metric, labels: &[(&'static str, &str)]| dashboard.registry.gauge(metric, labels);
+    let own = ("outbox", name);
+    let events = ["new", "sending", "dead"].map(|status| gauge(EVENTS, &[own, ("status", status)]));
+    let oldest = GaugeQuery::OldestPending(opened.table().clone(), name.to_owned());
+    let mut polls = vec![Poll::new(oldest, vec![gauge(OLDEST_PENDING, &[own])])];
+
+    // A source table has four more gauges: its unsent rows, those that wait for `consign adopt`, those that
+    // the relay skips because it cannot read or change them, and those that another program deleted.
+    let source = outbox.append_only.clone().map(|it| Box::new((opened.table().intake(it.clone()), it)));
+    let states =
+        ["waiting", "not_adopted", "passed_by", "deleted_by_others"].iter().filter(|_| source.is_some());
+    let rows = states.map(|state| gauge(APPEND_ONLY_ROWS, &[own, ("state", state)]));
+    let gauges = events.into_iter().chain(rows).collect();
+    let pushes = config.push_outbox().filter(|it| it.name == name).map(|_| Arc::clone(&dashboard.config));
+    polls.push(Poll::new(GaugeQuery::Unsent(opened.table().clone(), source, pushes), gauges));
+
+    let failing =
+        config.destinations.keys().map(|to| gauge(FAILING_EVENTS, &[("destination", to.as_str()), own]));
+    let stuck = std::iter::once(gauge(UNROUTED_EVENTS, &[own])).chain(failing).collect();
+    polls.push(Poll::new(
+        GaugeQuery::Stuck(opened.table().clone(), name.to_owned(), Arc::clone(dashboard)),
+        stuck,
+    ));
+
+    for (provider, _) in config.providers() {
+        let open = ["doubtful", "doubled"]
+            .map(|kind| gauge(EFFECTS_OPEN, &[("destination", provider.as_str()), ("kind", kind), own]));
+        let query =
+            GaugeQuery::Effects(opened.table().clone(), provider.to_string(), Arc::clone(&dashboard.config));
+        polls.push(Poll::new(query, open.into()));
+    }
+
+    let ordered = match opened {
+        RelayOutbox::Ordered(ordered, _) => Some(ordered),
+        RelayOutbox::Exclusive(leader) => leader.append_only().and_then(|source| source.ordered()),
+        RelayOutbox::Competing(_) => None,
+    };
+    if let Some(ordered) = ordered {
+        let order = [FREE_PARTITIONS, BLOCKED_AGGREGATES].map(|metric| gauge(metric, &[own]));
+        polls.push(Poll::new(GaugeQuery::Order(ordered.clone()), order.into()));
+    }
+    polls
 }
 
 /// Spawns one polling task per broker that consumers read from. Fails if a broker URL is invalid.

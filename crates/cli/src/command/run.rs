@@ -150,7 +150,6 @@ async fn run_parts(
     mut monitoring: JoinSet<()>,
     before_start: impl AsyncFnOnce(&Store),
 ) -> anyhow::Result<Exit> {
-    let part = role.part(config);
     if supervisor::expects_notifications() {
         monitoring.spawn(supervisor::report_health(Arc::clone(dashboard), controls.shutdown.clone()));
     }
@@ -186,22 +185,7 @@ async fn run_parts(
     }
 
     dashboard.join_others(&mut monitoring);
-    if needs_samples(dashboard) {
-        // The relays start the tasks for their outboxes.
-        dashboard.follow_pauses(&store, Part { watches_outboxes: false, ..part }, &mut monitoring);
-        let inbox = opened.inbox.as_ref().filter(|_| part.watches_inbox);
-        sampler::poll_stores(config, &[], inbox, dashboard, &mut monitoring);
-        if has_relays {
-            consign_dashboard::internal::check_logins(dashboard, &mut monitoring);
-        }
-        if role.consumes() {
-            sampler::poll_brokers(config, &broker, dashboard, &mut monitoring)?;
-        }
-    }
-    if dashboard.is_exported() {
-        sampler::poll_other_queues(&broker, dashboard, &mut monitoring)?;
-        consign_dashboard::internal::poll_external_queues(&broker, dashboard, &mut monitoring)?;
-    }
+    start_sampling(config, role, &opened, &broker, dashboard, &mut monitoring)?;
 
     if let Some(retention) = background_marker_retention(config) {
         let inbox = store.inbox(config)?;
@@ -235,6 +219,36 @@ async fn run_parts(
     // This frees the dashboard's port, which a further round of `--until-idle` binds again.
     monitoring.shutdown().await;
     Ok(exit)
+}
+
+/// Spawns the tasks that poll the databases and brokers for the metrics and health checks.
+fn start_sampling(
+    config: &Config,
+    role: ProcessRole,
+    opened: &OpenedStores,
+    broker: &Broker,
+    dashboard: &Arc<Dashboard>,
+    monitoring: &mut JoinSet<()>,
+) -> anyhow::Result<()> {
+    if needs_samples(dashboard) {
+        let part = role.part(config);
+        // The relays start the tasks for their outboxes.
+        dashboard.follow_pauses(&opened.store, Part { watches_outboxes: false, ..part }, monitoring);
+        let inbox = opened.inbox.as_ref().filter(|_| part.watches_inbox);
+        sampler::poll_stores(config, &[], inbox, dashboard, monitoring);
+        if opened.outbox.is_some() {
+            consign_dashboard::internal::check_logins(dashboard, monitoring);
+        }
+        if role.consumes() {
+            sampler::poll_brokers(config, broker, dashboard, monitoring)?;
+        }
+    }
+
+    if dashboard.is_exported() {
+        sampler::poll_other_queues(broker, dashboard, monitoring)?;
+        consign_dashboard::internal::poll_external_queues(broker, dashboard, monitoring)?;
+    }
+    Ok(())
 }
 
 /// Returns whether something reads the metrics or the health that need queries.

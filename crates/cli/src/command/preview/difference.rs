@@ -121,28 +121,40 @@ impl Rules<'_> {
         let has_typed_headers = is_amqp || find(&new.headers, OTHER_ATTRIBUTES).is_some();
 
         let mut all = address_differences(old, new, is_amqp);
-        let mut add = |part: String, old: &Json, new: Option<&String>, fix: String| {
-            all.push(PartDifference { part, old: text(old), new: new.cloned(), fix, setting: None });
-        };
+        all.extend(self.key_difference(old, new));
+        all.extend(self.header_differences(old, new, has_typed_headers));
+        all.extend(self.property_differences(old, new, is_amqp));
+        all.extend(delay::difference(self, old, new));
+        all.extend(partition_difference(old, new).filter(|_| !self.ignores("partition")));
+        all.extend(self.body_differences(old.body.as_deref(), new.body.as_deref()));
+        all
+    }
 
-        if let Some(key) = old.key.as_ref().filter(|_| !self.ignores("key")) {
-            // The bytes of a key select its partition, so it is not compared as JSON.
-            let is_same = text(key) == new.key
-                || text(key).is_some() && new.key.as_ref().is_some_and(|key| self.may_differ(key));
-            let fix = match key {
-                Json::Null => "keep the key and pass --ignore key, unless a consumer needs it to be absent; without \
-                               columns.aggregate_id in [outbox.source], an aggregate's events go to different \
-                               partitions and lose their order"
-                    .into(),
-                _ => setting_fix("columns", "aggregate_id"),
-            };
-            if !is_same {
-                add("key".into(), key, new.key.as_ref(), fix);
+    fn key_difference(self, old: &Recorded, new: &WireMessage) -> Option<PartDifference> {
+        let key = old.key.as_ref().filter(|_| !self.ignores("key"))?;
+        // The bytes of a key select its partition, so it is not compared as JSON.
+        let is_same = text(key) == new.key
+            || text(key).is_some() && new.key.as_ref().is_some_and(|key| self.may_differ(key));
+        let fix = match key {
+            Json::Null => {
+                "keep the key and pass --ignore key, unless a consumer needs it to be absent; without \
+                 columns.aggregate_id in [outbox.source], an aggregate's events go to different \
+                 partitions and lose their order"
+                    .into()
             }
-        }
+            _ => setting_fix("columns", "aggregate_id"),
+        };
+        (!is_same).then(|| value_difference("key".into(), key, new.key.as_ref(), fix))
+    }
 
-        let is_compared = |name: &str| !self.ignores(name) && !self.timing.is_delay(name);
-        for (name, value) in old.headers.iter().filter(|(name, _)| is_compared(name)) {
+    fn header_differences(
+        self,
+        old: &Recorded,
+        new: &WireMessage,
+        has_typed_headers: bool,
+    ) -> Vec<PartDifference> {
+        let mut found = Vec::new();
+        for (name, value) in old.headers.iter().filter(|(name, _)| self.is_compared(name)) {
             let own = find(&new.headers, name);
             if *value == Json::Null || BROKER_HEADERS.iter().any(|start| name.starts_with(start)) {
                 continue;
@@ -152,13 +164,17 @@ impl Rules<'_> {
                 let fix =
                     "none: consign sends only text, so make consumers and subscription filters accept that"
                         .into();
-                add(format!("header {name}"), value, own, fix);
+                found.push(value_difference(format!("header {name}"), value, own, fix));
             } else if !self.is_same_value(name, value, own) {
-                add(format!("header {name}"), value, own, header_fix(name, new));
+                found.push(value_difference(format!("header {name}"), value, own, header_fix(name, new)));
             }
         }
+        found
+    }
 
-        for (name, value) in old.properties.iter().filter(|(name, _)| is_compared(name)) {
+    fn property_differences(self, old: &Recorded, new: &WireMessage, is_amqp: bool) -> Vec<PartDifference> {
+        let mut found = Vec::new();
+        for (name, value) in old.properties.iter().filter(|(name, _)| self.is_compared(name)) {
             let own = find(&new.properties, name);
             // consign's messages are always persistent, and RabbitMQ treats a missing priority as 0.
             let is_default = name == "priority" && own.is_none() && text(value).as_deref() == Some("0");
@@ -177,13 +193,13 @@ impl Rules<'_> {
                 "type" => setting_fix("columns", "event_type"),
                 _ => "none: consign cannot set this property".into(),
             };
-            add(format!("property {name}"), value, own, fix);
+            found.push(value_difference(format!("property {name}"), value, own, fix));
         }
+        found
+    }
 
-        all.extend(delay::difference(self, old, new));
-        all.extend(partition_difference(old, new).filter(|_| !self.ignores("partition")));
-        all.extend(self.body_differences(old.body.as_deref(), new.body.as_deref()));
-        all
+    fn is_compared(self, name: &str) -> bool {
+        !self.ignores(name) && !self.timing.is_delay(name)
     }
 
     pub fn ignores(self, name: &str) -> bool {
@@ -292,6 +308,10 @@ impl Rules<'_> {
             }),
         }
     }
+}
+
+fn value_difference(part: String, old: &Json, new: Option<&String>, fix: String) -> PartDifference {
+    PartDifference { part, old: text(old), new: new.cloned(), fix, setting: None }
 }
 
 /// Returns the name of the field of `outer` that has the value `inner`.
