@@ -45,7 +45,7 @@ pub use crate::outbox::source::copy_facts::set_makes_calls;
 pub use crate::outbox::source::filter::{RowFilter, row_filters};
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 pub use crate::outbox::source::listing::source_statements;
-pub use crate::outbox::source::state::{count_due_rows, has_unsearched_rows};
+pub use crate::outbox::source::state::count_due_rows;
 pub use crate::outbox::source::survey::filtered_value_counts;
 pub use crate::outbox::source::trace::has_ignored_row;
 pub use crate::outbox::source::{foreign_marks, take_marking_failure, waiting_rows};

@@ -31,7 +31,7 @@ enum Path {
     NewTable,
     /// A poller's table, with its index on the status and the time.
     ExistingTable,
-    /// Pushes from a poller's table, which has only the index that `doctor` suggests.
+    /// Pushes from a poller's table, which has only the indexes that `doctor` suggests.
     Pushes,
 }
 
@@ -68,6 +68,9 @@ async fn recurring_work_ignores_the_history(database: Database, path: Path) {
     let status = async || run_command(&["status"], config).assert_stdout(0, &["OK: "]);
 
     shop.add_history(0, HISTORY / 10).await;
+    if (database, path) == (Database::Postgres, Path::Pushes) {
+        shop.add_suggested_index().await;
+    }
     let small = shop.count_rows("status at a tenth", status).await;
     shop.add_history(HISTORY / 10, HISTORY).await;
     let large = shop.count_rows("status", status).await;
@@ -87,24 +90,20 @@ async fn recurring_work_ignores_the_history(database: Database, path: Path) {
     if (database, path) == (Database::Postgres, Path::ExistingTable) {
         shop.add_suggested_index().await;
     }
-    // At its start, a relay searches the whole table for unknown statuses, which a partial index does not have.
-    let has_only_partial_index = (database, path) == (Database::Postgres, Path::Pushes);
-    let at_start = if has_only_partial_index { 2 * HISTORY } else { 0 };
     let running =
         shop.count_rows("the relay and the verification", async || shop.deliver_and_verify().await).await;
-    assert!(running < i64::from(at_start) + ROWS_MAX);
+    assert!(running < ROWS_MAX);
 
     shop.deployment
         .run(&format!("UPDATE {} SET status = 'ODD' WHERE aggregate_id = 'new'", shop.table()))
         .await;
     run_command(&["status"], config).unwrapped().assert_stdout(0, &["PROBLEMS: ", "no relay", "5 rows"]);
 
-    // Plain `status` either finds an old row too, or says that it has not searched there.
+    // Plain `status` finds the oldest row too.
     shop.deployment
         .run(&format!("UPDATE {} SET status = 'ODD' WHERE aggregate_id = '1'", shop.table()))
         .await;
-    let expected = if has_only_partial_index { "only the newest rows" } else { "6 rows" };
-    run_command(&["status"], config).unwrapped().assert_stdout(0, &[expected]);
+    run_command(&["status"], config).unwrapped().assert_stdout(0, &["6 rows"]);
     run_command(&["status", "--json"], config).assert_stdout(0, &["6 rows"]);
 }
 

@@ -16,8 +16,8 @@ use consign_core::ports::StoreError;
 use consign_store::SourceTable;
 use consign_store::diagnostic::counted;
 use consign_store::internal::{
-    LocalTimes, Totals, count_due_rows, find_scheduled_blockers, has_unsearched_rows, needs_correction,
-    recurring_source_findings, unsent_status,
+    LocalTimes, Totals, count_due_rows, find_scheduled_blockers, needs_correction, recurring_source_findings,
+    unsent_status,
 };
 use consign_store::order::{BLOCKED_MAX, OrderStatus};
 use consign_store::status::{Stuck, UntakenRows};
@@ -106,9 +106,6 @@ pub struct SourceRow {
     /// The rows that stay because they cannot be read, moved, marked or deleted.
     pub passed_by: u64,
     pub deleted_by_others: u64,
-    /// Whether only the newest rows were searched for unknown statuses.
-    #[serde(skip)]
-    pub has_unsearched_rows: bool,
 }
 
 /// How relays share an ordered outbox, and which aggregates are blocked by a dead or a scheduled event.
@@ -397,7 +394,6 @@ async fn read_source(
         adopted: status.adopted.is_some() || !table.is_append_only(),
         waiting: status.waiting,
         passed_by: status.passed_by,
-        has_unsearched_rows: totals == Totals::Skip && has_unsearched_rows(&source).await?,
         deleted_by_others: retries.deleted_by_others(table).await?,
     }))
 }

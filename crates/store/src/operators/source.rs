@@ -23,7 +23,6 @@ use futures_util::FutureExt;
 use crate::driver::failure::is_missing;
 use crate::driver::session::query;
 use crate::driver::zone_literal;
-use crate::outbox::source::state::CheckDepth;
 use crate::sql::COPY_TRIGGER;
 use crate::statement::flag::{Flag, enabled_flags};
 use crate::statement::rendered::Sql;
@@ -48,6 +47,15 @@ const CONTENT_COLUMNS: [&str; 5] = ["event_id", "aggregate_type", "aggregate_id"
 const STOP_DELETING: &str = "make producers keep their rows (Quarkus: \
     quarkus.debezium-outbox.remove-after-insert=false), stop clean-up jobs, and revoke their DELETE privilege; or \
     install the trigger of `consign migrate --print --copy-trigger`";
+
+/// Whether a check also advises on indexes, for which it counts sent rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum CheckDepth {
+    /// For `doctor` and the start of a relay.
+    Thorough,
+    /// For `status` and the dashboard, which run all the time.
+    Recurring,
+}
 
 /// Like [`Outbox::append_only_findings`], at a cost that does not grow with the sent rows of an indexed table.
 pub async fn recurring_source_findings(

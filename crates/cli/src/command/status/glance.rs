@@ -28,13 +28,6 @@ pub fn print(config: &Config, status: &Status, omissions: Option<String>) -> std
     if let hidden @ 1.. = problems.len().saturating_sub(PROBLEMS_SHOWN) {
         notes.push(format!("`consign status --json` lists {}", counted(hidden, "more problem")));
     }
-    let sources = status.outboxes.rows.iter().filter_map(|row| row.counts.as_ref()?.source.as_ref());
-    notes.extend(sources.filter(|source| source.has_unsearched_rows).map(|source| {
-        format!(
-            "{}: only the newest rows were searched for unknown and failed statuses; --details searches all",
-            source.table
-        )
-    }));
     for report in status.service.iter().flat_map(|service| &service.verification) {
         let reasons =
             report.problems().into_iter().filter(|it| it.kind == VerificationProblemKind::NotVerified);

@@ -4,8 +4,8 @@
 use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 
+use super::CheckDepth;
 use crate::driver::database::Database;
-use crate::outbox::source::state::CheckDepth;
 use crate::{Intake, SourceTable, StrandedRows};
 
 /// Reports values that the table would reject, a missing index on pending rows, and rows in a state that no
@@ -22,7 +22,9 @@ pub(super) async fn findings(
 
     let name = table.table.as_str();
     let mut findings = rejected_values(database, table).await?;
-    if let Some(index) = source.missing_index(depth).await? {
+    if depth == CheckDepth::Thorough
+        && let Some(index) = source.missing_index().await?
+    {
         findings.push(Finding::warning("source-index-missing", name, index.reason, index.statement));
     }
 
@@ -32,13 +34,13 @@ pub(super) async fn findings(
             "neither pending nor sent, because the application writes new events with a value that `pending` lacks, or \
              because an earlier poller was stopped while it was sending them",
             "make them pending again, or list their values in `pending` or `ignored` of [outbox.source]",
-            source.find_unknown_rows(depth).await,
+            source.unknown_rows().await,
         ),
         (
             "source-rows-failed",
             "marked as failed by another program",
             "make them pending again, or list their values in `ignored` of [outbox.source]",
-            source.find_failed_rows(depth).await,
+            source.failed_rows().await,
         ),
     ] {
         match found {

@@ -157,18 +157,6 @@ impl Layout {
         self.flags.contains(&flag)
     }
 
-    /// Returns whether `@position` finds the newest rows in any state. The time of sending does not.
-    pub(super) fn has_index_by_age(&self) -> bool {
-        let is_written =
-            |column: &Identifier| self.table.sent_values().iter().any(|(name, _)| name == column);
-        self.table.keeps_rows() && self.verification_column.as_ref().is_some_and(|column| !is_written(column))
-    }
-
-    /// Returns whether a recurring search for unknown and failed rows examines only the newest rows.
-    pub(super) fn samples_stranded_rows(&self) -> bool {
-        self.indexed.pending_rows && !self.indexed.unsent_rows && self.has_index_by_age()
-    }
-
     /// Returns whether a dead letter's row is marked as failed, from which the application can reset it to pending.
     pub(super) fn has_failed_marker(&self) -> bool {
         self.has_flag(Flag::RESETTABLE)

@@ -110,7 +110,6 @@ fn usual_flags(layout: &Layout, file: File, options: &[&str]) -> Option<Vec<(Fla
         | sql::SOURCE_UNSENT_RANGE_LAST => {
             (keeps_rows && layout.verification_column.is_some()).then(|| vec![(Flag::AFTER, true)])
         }
-        sql::SOURCE_RECENT_IDS => layout.has_index_by_age().then(|| vec![(Flag::OTHER, true)]),
         sql::SOURCE_POLL => Some(vec![layout.few_flag()]),
         sql::SOURCE_HORIZON => (layout.sequence() == Sequence::Serial).then(Vec::new),
         _ => Some(Vec::new()),

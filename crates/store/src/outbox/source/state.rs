@@ -107,15 +107,6 @@ impl StrandedRows {
     pub const COUNTED_MAX: u32 = 10_000;
 }
 
-/// Whether a check of a source table may read all sent rows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CheckDepth {
-    /// For `init`, `doctor` and the start of a relay.
-    Thorough,
-    /// For `status` and the dashboard, which run all the time.
-    Recurring,
-}
-
 impl<D: Backend> Outbox<D> {
     /// Returns the operators' view of `table`, whose retry table this outbox is.
     pub fn intake(&self, table: SourceTable) -> Intake {
@@ -133,16 +124,6 @@ impl<D: Backend> Outbox<D> {
 /// Counts up to `limit` unsent rows, without those that a producer has scheduled. Rows below the minimum age count.
 pub async fn count_due_rows(source: &Intake, limit: u32) -> Result<u64, StoreError> {
     Ok(source.status_of(&[(Flag::DUE_ONLY, true)], limit).await?.waiting)
-}
-
-/// Returns whether the recurring search for unknown and failed rows leaves out the older rows of the table.
-pub async fn has_unsearched_rows(source: &Intake) -> Result<bool, StoreError> {
-    let layout = source.layout().await?;
-    let is_searched = !source.table.has_only_two_states() || !source.table.failed.is_empty();
-    let sampled = u64::from(StrandedRows::COUNTED_MAX);
-    Ok(is_searched
-        && layout.samples_stranded_rows()
-        && source.count(&layout, &[(Flag::SENT, true)], sampled).await? == sampled)
 }
 
 impl Intake {
@@ -197,43 +178,27 @@ impl Intake {
 
     /// Returns the rows that another program has marked as failed.
     pub async fn failed_rows(&self) -> Result<StrandedRows, StoreError> {
-        self.find_failed_rows(CheckDepth::Thorough).await
+        if self.table.failed.is_empty() {
+            return Ok(StrandedRows::default());
+        }
+        self.stranded(&*self.layout().await?, Flag::FAILED).await
     }
 
     /// Returns the rows that are neither pending nor sent, failed or ignored, such as those that an earlier poller has
     /// left in its own status for rows in progress. It may read the whole table.
     pub async fn unknown_rows(&self) -> Result<StrandedRows, StoreError> {
-        self.find_unknown_rows(CheckDepth::Thorough).await
-    }
-
-    pub(crate) async fn find_failed_rows(&self, depth: CheckDepth) -> Result<StrandedRows, StoreError> {
-        if self.table.failed.is_empty() {
-            return Ok(StrandedRows::default());
-        }
-        self.stranded(&*self.layout().await?, Flag::FAILED, depth).await
-    }
-
-    pub(crate) async fn find_unknown_rows(&self, depth: CheckDepth) -> Result<StrandedRows, StoreError> {
         if self.table.has_only_two_states() {
             return Ok(StrandedRows::default());
         }
-        self.stranded(&*self.layout().await?, Flag::OTHER, depth).await
+        self.stranded(&*self.layout().await?, Flag::OTHER).await
     }
 
     /// Counts the rows whose `state` is `failed` or `other`, and returns an example.
     ///
-    /// A partial index of the pending rows does not have these rows. A recurring search then examines only the newest.
-    pub(super) async fn stranded(
-        &self,
-        layout: &Layout,
-        state: Flag,
-        depth: CheckDepth,
-    ) -> Result<StrandedRows, StoreError> {
-        let is_sampled = depth == CheckDepth::Recurring && layout.samples_stranded_rows();
-        let file = if is_sampled { sql::SOURCE_RECENT_IDS } else { sql::SOURCE_IDS };
+    /// Without an index on the sent marker, this reads the whole table, because a sample would hide an old stuck row.
+    pub(super) async fn stranded(&self, layout: &Layout, state: Flag) -> Result<StrandedRows, StoreError> {
         let flags = [(state, true), (Flag::RANGES, layout.indexed.unsent_rows)];
-
-        let select = layout.query(file, &flags).set("limit", StrandedRows::COUNTED_MAX);
+        let select = layout.query(sql::SOURCE_IDS, &flags).set("limit", StrandedRows::COUNTED_MAX);
         let ids = self.list(select, |row| layout.key.read_id(row)).await?;
         Ok(StrandedRows { rows: ids.len() as u64, example: ids.into_iter().next() })
     }

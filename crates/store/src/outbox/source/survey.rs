@@ -6,8 +6,9 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use super::filter::{self, RowFilter};
+use super::fragments::sole_sent_marker;
 use super::layout::Layout;
-use super::state::{CheckDepth, Intake, StrandedRows};
+use super::state::{Intake, StrandedRows};
 use super::table::SourceTable;
 use crate::driver::database::Database;
 use crate::driver::session::query;
@@ -90,12 +91,9 @@ impl Database {
         let mut survey = SourceSurvey {
             sent: none_on_timeout(source.count(&layout, &[(Flag::SENT, true)], no_limit).await)?,
             pending: none_on_timeout(source.count(&layout, &[], no_limit).await)?,
-            failed: none_on_timeout(source.stranded(&layout, Flag::FAILED, CheckDepth::Thorough).await)?,
-            unknown: none_on_timeout(source.stranded(&layout, Flag::OTHER, CheckDepth::Thorough).await)?,
-            missing_index: source
-                .missing_index_of(&layout, CheckDepth::Thorough)
-                .await?
-                .map(|index| index.statement),
+            failed: none_on_timeout(source.stranded(&layout, Flag::FAILED).await)?,
+            unknown: none_on_timeout(source.stranded(&layout, Flag::OTHER).await)?,
+            missing_index: source.missing_pending_index(&layout).await?.map(|index| index.statement),
             ..SourceSurvey::default()
         };
 
@@ -213,43 +211,69 @@ impl Database {
     }
 }
 
-/// An index of the pending rows that a source table needs.
+/// An index that a source table needs.
 pub(crate) struct MissingIndex {
     pub(crate) reason: &'static str,
     pub(crate) statement: String,
 }
 
 impl Intake {
-    pub(crate) async fn missing_index(&self, depth: CheckDepth) -> Result<Option<MissingIndex>, StoreError> {
-        self.missing_index_of(&*self.layout().await?, depth).await
+    /// Returns one index at a time, because that of the pending rows may serve both purposes.
+    pub(crate) async fn missing_index(&self) -> Result<Option<MissingIndex>, StoreError> {
+        let layout = self.layout().await?;
+        match self.missing_pending_index(&layout).await? {
+            None => self.missing_marker_index(&layout).await,
+            missing => Ok(missing),
+        }
     }
 
-    async fn missing_index_of(
-        &self,
-        layout: &Layout,
-        depth: CheckDepth,
-    ) -> Result<Option<MissingIndex>, StoreError> {
+    async fn missing_pending_index(&self, layout: &Layout) -> Result<Option<MissingIndex>, StoreError> {
         if !self.table.keeps_rows() {
             return Ok(None);
         }
         let reason = if !self.finds_pending_rows_by_index(layout).await? {
             "the pending rows have no index, so each poll reads the whole table, and the relay polls less often"
-        } else if depth == CheckDepth::Thorough && self.may_read_many_sent_rows(layout).await? {
+        } else if self.may_read_many_sent_rows(layout).await? {
             "no index has the pending rows in the order of publishing, so if the table is analyzed during a backlog, \
              each read of new events can pass all sent rows"
         } else {
             return Ok(None);
         };
 
+        let statement = self.index_statement(layout, "pending", "@pending_index_definition").await?;
+        Ok(Some(MissingIndex { reason, statement }))
+    }
+
+    /// A partial index of the pending rows does not have the failed rows, or those with an unknown status.
+    async fn missing_marker_index(&self, layout: &Layout) -> Result<Option<MissingIndex>, StoreError> {
+        let Some((marker, _)) = sole_sent_marker(&self.table) else { return Ok(None) };
+        let is_searched = !self.table.has_only_two_states() || !self.table.failed.is_empty();
+        if !is_searched || layout.indexed.unsent_rows || !self.has_many_sent_rows(layout).await? {
+            return Ok(None);
+        }
+
+        let reason = "no index finds the rows that are neither pending nor sent, so `status` and the dashboard read all \
+                      sent rows in search of them";
+        let statement = self.index_statement(layout, "marker", &format!("(\"{marker}\")")).await?;
+        Ok(Some(MissingIndex { reason, statement }))
+    }
+
+    /// `prefix` begins the index's name, and `template` has its columns and its condition.
+    async fn index_statement(
+        &self,
+        layout: &Layout,
+        prefix: &str,
+        template: &str,
+    ) -> Result<String, StoreError> {
         let table = self.table.table.local().replace(['.', '-'], "_");
-        let definition = layout.dialect.rendering().names(&layout.names).render("@pending_index_definition");
+        let definition = layout.dialect.rendering().names(&layout.names).render(template);
         let index = NewIndex {
             table: self.table.table.clone(),
-            name: format!("pending_{table:.50}"),
+            name: format!("{prefix}_{table:.50}"),
             is_unique: false,
             definition: definition.lines().map(str::trim).collect::<Vec<_>>().join(" "),
         };
-        Ok(Some(MissingIndex { reason, statement: index.statements_for(self.outbox.store()).await? }))
+        index.statements_for(self.outbox.store()).await
     }
 
     async fn finds_pending_rows_by_index(&self, layout: &Layout) -> Result<bool, StoreError> {
@@ -267,10 +291,12 @@ impl Intake {
 
     /// Returns whether a read may pass a large history to save a sort. On MySQL, an index hint prevents that.
     async fn may_read_many_sent_rows(&self, layout: &Layout) -> Result<bool, StoreError> {
+        let may_avoid_sort = layout.indexed.sorts_only_with_sent_rows && !layout.has_flag(Flag::PAGED);
+        Ok(may_avoid_sort && self.has_many_sent_rows(layout).await?)
+    }
+
+    async fn has_many_sent_rows(&self, layout: &Layout) -> Result<bool, StoreError> {
         const MANY: u64 = 10_000;
-        if !layout.indexed.sorts_only_with_sent_rows || layout.has_flag(Flag::PAGED) {
-            return Ok(false);
-        }
         let sent = none_on_timeout(self.count(layout, &[(Flag::SENT, true)], MANY).await)?;
         Ok(sent.is_none_or(|rows| rows == MANY))
     }

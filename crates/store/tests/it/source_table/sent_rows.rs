@@ -16,7 +16,7 @@ on_every_database!(
 );
 on!(postgres, sqlite:
     a_large_table_needs_an_index_in_the_order_of_publishing,
-    beside_a_partial_index_only_the_recurring_search_is_limited_to_the_newest_rows,
+    beside_a_partial_index_old_unknown_rows_are_found_and_an_index_for_them_is_suggested,
 );
 on!(sqlite: the_verification_reads_by_id_in_a_table_without_statistics);
 
@@ -150,17 +150,31 @@ async fn a_large_table_needs_an_index_in_the_order_of_publishing(place: Place) {
     assert_eq!(missing().await, None, "a small table needs no further index");
 }
 
-async fn beside_a_partial_index_only_the_recurring_search_is_limited_to_the_newest_rows(place: Place) {
+async fn beside_a_partial_index_old_unknown_rows_are_found_and_an_index_for_them_is_suggested(place: Place) {
     let (site, table) = filled(place).await;
     let outbox = site.outbox().await;
-    site.run("UPDATE jobs SET state = 'busy' WHERE id = 1; INSERT INTO jobs (state) VALUES ('busy')").await;
-    let unknown = |findings| with_code(findings, "source-rows-unknown").unwrap().text;
-    assert!(unknown(recurring_source_findings(&outbox, &table).await.unwrap()).contains("2 rows"));
+    site.run(
+        "UPDATE jobs SET state = 'busy' WHERE id = 1; INSERT INTO jobs (state) VALUES ('done'), ('busy');
+         DROP INDEX by_state; CREATE INDEX open_jobs ON jobs (id) WHERE state = 'open'; ANALYZE jobs",
+    )
+    .await;
+    let unknown = async || {
+        with_code(recurring_source_findings(&outbox, &table).await.unwrap(), "source-rows-unknown")
+            .unwrap()
+            .text
+    };
+    let missing =
+        async || with_code(outbox.append_only_findings(&table).await.unwrap(), "source-index-missing");
+    assert!(unknown().await.contains("2 rows"));
 
-    site.run("DROP INDEX by_state; CREATE INDEX open_jobs ON jobs (id) WHERE state = 'open'").await;
+    site.run(&missing().await.expect("the partial index lacks these rows").fix).await;
 
-    assert!(unknown(recurring_source_findings(&outbox, &table).await.unwrap()).contains("1 row,"));
-    assert!(unknown(outbox.append_only_findings(&table).await.unwrap()).contains("2 rows"));
+    assert_eq!(missing().await, None);
+    assert!(unknown().await.contains("2 rows"));
+    let statements =
+        source_statements(&outbox, &table, Order::Competing, &["other", "ranges"]).await.unwrap();
+    let plan = plan(&site, &statements["source_ids"].sql).await;
+    assert!(plan.contains("marker_jobs"), "{plan}");
 }
 
 async fn the_verification_reads_by_id_in_a_table_without_statistics(place: Place) {
