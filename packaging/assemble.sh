@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Usage: assemble.sh BINARY LICENCES OUTPUT
+# Usage: assemble.sh BINARY LICENCES OUTPUT [PORTABLE_BINARY PORTABLE_LICENCES]
 # Writes the tarball, the Debian package and SHA256SUMS to the directory OUTPUT. `cargo xtask dist` runs this
-# script. The same binary, licences and commit give the same files.
+# script. The same binary, licences and commit give the same files. A portable binary replaces BINARY in the tarball.
 set -euo pipefail
 umask 022
 export LC_ALL=C
@@ -9,6 +9,8 @@ export LC_ALL=C
 binary=$(realpath "$1")
 licences=$(realpath "$2")
 output=$(realpath "$3")
+tarball_binary=$(realpath "${4:-$1}")
+tarball_licences=$(realpath "${5:-$2}")
 repository=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..")
 packaging=$repository/packaging
 version=$("$binary" --version | cut -d ' ' -f 2)
@@ -29,8 +31,7 @@ put() {
 }
 
 # The files of both packages.
-install -D "$binary" $root/usr/bin/consign
-install "$packaging/consignctl" $root/usr/bin
+install -D "$packaging/consignctl" $root/usr/bin/consignctl
 put $root/usr/lib/systemd/system/consign.service <"$packaging/consign.service"
 put $root/usr/lib/sysusers.d/consign.conf <"$packaging/consign.sysusers"
 "$binary" completions bash | put $share/bash-completion/completions/consign
@@ -41,17 +42,20 @@ install -m 644 "$repository"/monitoring/{alerts.yml,grafana.json} $share/consign
 mkdir -p $share/man/man1
 "$binary" man $share/man/man1 >/dev/null
 put $share/man/man8/consignctl.8 <"$packaging/consignctl.8"
-put $doc/THIRD-PARTY-LICENSES <"$licences"
 put $doc/changelog <"$repository/CHANGELOG.md"
 install -m 644 "$repository"/{README.md,LICENSE-APACHE,LICENSE-MIT} $doc
 gzip -9n $share/man/man?/* $doc/changelog
 
 # The tarball has the layout of /usr/local.
+install "$tarball_binary" $root/usr/bin/consign
+put $doc/THIRD-PARTY-LICENSES <"$tarball_licences"
 name=consign-$version-$(uname -m)-linux
 tar --create --directory $root --transform "s,^usr,$name," --sort=name --mtime="@$SOURCE_DATE_EPOCH" \
     --owner=0 --group=0 --numeric-owner usr | gzip -9n >"$name.tar.gz"
 
 # The Debian package. A tilde sorts a pre-release before its release.
+install "$binary" $root/usr/bin/consign
+put $doc/THIRD-PARTY-LICENSES <"$licences"
 maintainer="${DEBFULLNAME:-The consign contributors} <${DEBEMAIL:-packages@consign.invalid}>"
 cat >debian/changelog <<END
 consign (${version/-/\~}-1) unstable; urgency=medium

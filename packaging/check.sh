@@ -45,11 +45,14 @@ check_isolated() {
 
 check checksums env --chdir "$packages" sha256sum --check SHA256SUMS
 check 'release files' "$packaging/release-files.sh" release "$packages"
-check 'tarball binary' cmp tarball/bin/consign "$consign"
+check 'tarball binary' cmp tarball/bin/consign \
+    <(tar --extract --to-stdout --file "$packages"/command/consign-outbox-cli-linux-*.tgz package/consign)
+check 'tarball version' diff <(tarball/bin/consign version) <("$consign" version)
+check_isolated "glibc $GLIBC_MINIMUM" unshare --net "$packaging/checks/portable.sh" tarball/bin/consign
 check versions "$packaging/checks/versions.sh" "$version"
 check 'Debian package' lintian --fail-on error,warning "$packages"/consign_*.deb
 check 'shell scripts' env --chdir "$repository" shellcheck --external-sources "$packaging"/{,checks/,vm/}*.sh \
-    "$packaging"/consignctl "$packaging"/debian/{postinst,prerm,postrm} "$repository"/.ci/* .github/setup.sh
+    "$packaging"/consignctl "$packaging"/debian/{postinst,prerm,postrm} "$repository"/.ci/* .github/{setup,try-packages}.sh
 check workflows env --chdir "$repository" actionlint
 
 # systemd-analyze requires the program to exist. The threshold is an exposure of 1.5 out of 10.

@@ -37,5 +37,4 @@ name=consign-outbox-go-$version
 tar --create --transform "s,^go,$name," --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 \
     --numeric-owner go | gzip -9n >"$output/$name.tar.gz"
 
-cd "$output/.."
-sha256sum clients/* >>SHA256SUMS
+write_checksums "$output/.."

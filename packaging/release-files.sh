@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # Usage: release-files.sh OUTPUT DIRECTORY...
 # Collects the files of a GitHub release in the new folder OUTPUT, with one SHA256SUMS. Each DIRECTORY is the
-# `dist` folder of one architecture. The client packages fit all architectures, and come from the first one.
+# `dist` folder of one build. Packages that fit all platforms come from the last folder that has them.
 set -euo pipefail
 export LC_ALL=C
 
 output=$1
 shift
-files=("$1"/clients/*)
+files=()
 for directory in "$@"; do
     env --chdir "$directory" sha256sum --check --quiet SHA256SUMS
-    files+=("$directory"/consign_*.deb "$directory"/consign-*.tar.gz)
+    while read -r _ name; do files+=("$directory/$name"); done <"$directory/SHA256SUMS"
 done
 
 mkdir "$output"

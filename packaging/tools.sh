@@ -3,6 +3,10 @@
 
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/consign/dist-tools
 PATH=$tools/bin:$PATH:/usr/sbin
+[ ! -d "$tools/python" ] || export CARGO_ZIGBUILD_PYTHON_PATH=$tools/python/bin/python
+
+# The oldest glibc on which the portable binary runs. RHEL 8 and Debian 10 have it.
+export GLIBC_MINIMUM=2.28
 
 # Compose is a program of its own, or a plugin of docker.
 compose=(docker-compose)
@@ -13,9 +17,14 @@ fi
 # Runs a command so that its mounts and processes end with it, even after Ctrl-C.
 isolated=(unshare --mount --pid --fork --kill-child --mount-proc)
 
+# write_checksums DIRECTORY lists all files below it in its SHA256SUMS.
+write_checksums() {
+    (cd "$1" && find . -type f -name 'consign*' -printf '%P\0' | sort -z | xargs -0 sha256sum >SHA256SUMS)
+}
+
 require_tools() {
-    require actionlint buildah curl debootstrap "${compose[0]}" dockerfile-utils dpkg-shlibdeps go ip javac jq \
-        kubernetes-validate lintian mvn npm pyproject-build shellcheck sqlite3 systemd-analyze
+    require actionlint buildah cargo-zigbuild curl debootstrap "${compose[0]}" dockerfile-utils dpkg-shlibdeps go ip \
+        javac jq kubernetes-validate lintian mvn npm pyproject-build shellcheck sqlite3 systemd-analyze wheel zip
 }
 
 require_vm_tools() {

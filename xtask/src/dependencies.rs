@@ -4,7 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
@@ -133,14 +132,13 @@ fn advisories() -> Result<Advisories> {
 
 /// Returns the metadata of the crates for this platform, which cargo has already downloaded.
 pub fn metadata() -> Result<Value> {
-    let version = Command::new("rustc").arg("-vV").output().context("cannot run rustc")?;
-    let version = String::from_utf8_lossy(&version.stdout).into_owned();
-    let host = version
-        .lines()
-        .find_map(|line| line.strip_prefix("host: "))
-        .context("`rustc -vV` did not print a host triple")?;
+    metadata_for(&workspace::host_platform()?)
+}
+
+/// Like [`metadata`], with the dependencies of another Rust target.
+pub fn metadata_for(platform: &str) -> Result<Value> {
     let arguments =
-        ["metadata", "--format-version", "1", "--locked", "--all-features", "--filter-platform", host];
+        ["metadata", "--format-version", "1", "--locked", "--all-features", "--filter-platform", platform];
     let output = workspace::cargo().args(arguments).output().context("cannot run cargo metadata")?;
     if !output.status.success() {
         bail!("cargo metadata failed: {}", String::from_utf8_lossy(&output.stderr).trim());

@@ -118,10 +118,14 @@ usage: cargo xtask <command>
         drive the release's binary into the states of the upgrade tests, and write its tables, queue and config
         NAME is recorded in the files; by default it is the binary's version
 
-  dist [--binary FILE] [--no-check]
-        build the binary, or take FILE; write a tarball, a .deb and the client packages to dist/; lint, install
-        and run them and the image, which needs root and the tools of packaging/install-tools.sh
-        --no-check only writes the tarball and the .deb, and needs neither
+  dist [--binary FILE] [--portable FILE]
+        build the binary with the system's libraries and the portable one, or take the files; write a .deb, a tarball,
+        a wheel, npm packages and the client packages to dist/; lint, install and run them and the image, which needs
+        root and the tools of packaging/install-tools.sh
+  dist --no-check [--binary FILE]
+        write only the .deb and a tarball, both with the system's libraries; needs neither root nor those tools
+  dist --wrap TARGET --portable FILE
+        add the wheel and the npm packages of a binary for the Rust target TARGET to dist/command
   dist --vm [--binary FILE] [--earlier FILE]
         write the tarball and the .deb; run the .deb under systemd and the image under Docker in a Debian VM, and
         upgrade both from the last release, which is built unless --earlier names its binary; needs root and QEMU

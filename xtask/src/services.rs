@@ -66,7 +66,7 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         "down" => {
             let services = or(parse(names)?, &Service::ALL);
             // Also stop the further sets of servers, which a killed run may have left behind.
-            let others = [site.isolated(), site.for_comparison(), site.for_vm()];
+            let others = [site.isolated(), site.for_comparison(), site.for_packages()];
             for other in others.iter().filter(|it| it.folder.exists()) {
                 down(other, &services)?;
             }

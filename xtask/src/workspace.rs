@@ -28,6 +28,12 @@ pub fn cargo() -> Command {
     command(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
 }
 
+/// Returns the Rust target of this machine.
+pub fn host_platform() -> Result<String> {
+    let output = command("rustc").args(["--print", "host-tuple"]).output().context("cannot run rustc")?;
+    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+}
+
 /// Returns a command that runs in the workspace root, and that may start cargo.
 pub fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);

@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use crate::workspace;
+use crate::{dependencies, workspace};
+
+pub const FILE_NAME: &str = "THIRD-PARTY-LICENSES";
 
 /// Beginnings of the names of licence files, in upper case.
 const FILE_NAMES: [&str; 5] = ["COPYING", "COPYRIGHT", "LICENCE", "LICENSE", "NOTICE"];
@@ -19,9 +21,20 @@ SQLite (public domain), and the crates below. Their licence files follow the lis
 
 ";
 
+/// Writes the notices of the binary for `platform`. It also contains the code of the build dependencies `bundled`.
+pub fn write(file: &Path, platform: &str, bundled: &[&str]) -> Result<()> {
+    let notices = collect(platform, bundled)?;
+    fs::create_dir_all(file.with_file_name(""))?;
+    fs::write(file, notices).with_context(|| format!("cannot write {}", file.display()))
+}
+
 /// Lists the crates that the binary depends on, and then each distinct licence text with the crates that use it.
-pub fn of_binary(packages: &[Value]) -> Result<String> {
-    let arguments = ["tree", "--edges", "normal", "--prefix", "none", "--format", "{p} "];
+fn collect(platform: &str, bundled: &[&str]) -> Result<String> {
+    let metadata = dependencies::metadata_for(platform)?;
+    let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;
+
+    let arguments =
+        ["tree", "--target", platform, "--edges", "normal", "--prefix", "none", "--format", "{p} "];
     let tree = workspace::cargo().args(arguments).args(super::SELECTION).output()?;
     ensure!(tree.status.success(), "cargo tree failed: {}", String::from_utf8_lossy(&tree.stderr).trim());
     let tree = String::from_utf8(tree.stdout)?;
@@ -32,7 +45,7 @@ pub fn of_binary(packages: &[Value]) -> Result<String> {
         let field = |key: &str| package[key].as_str().unwrap_or_default();
         let name = format!("{} v{}", field("name"), field("version"));
         let line_start = format!("{name} ");
-        if !tree.lines().any(|line| line.starts_with(&line_start)) {
+        if !tree.lines().any(|line| line.starts_with(&line_start)) && !bundled.contains(&field("name")) {
             continue;
         }
         let mut files = licence_files(&Path::new(field("manifest_path")).with_file_name(""))?;

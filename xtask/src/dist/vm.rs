@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
 use super::{output_folder, script};
 use crate::services::archive;
@@ -13,21 +13,18 @@ use crate::test::succeeds;
 use crate::workspace;
 
 /// Fails if [`check`] could not run, so that the long build of the packages is not wasted.
-pub fn require_inputs(earlier: Option<&str>) -> Result<()> {
-    if let Some(file) = earlier {
-        ensure!(Path::new(file).is_file(), "{file} is not a file: --earlier needs a binary of {BASELINE}");
-    }
+pub fn require_inputs() -> Result<()> {
     succeeds(workspace::command("git").args(["cat-file", "-e", BASELINE]))
         .context("this checkout lacks the last release; run `git fetch --unshallow`")?;
     succeeds(script("check-vm.sh").arg("--tools")).context("cannot run the VM on this machine")
 }
 
 /// Checks the packages in `dist/`. `earlier` is a binary of the last release.
-pub fn check(earlier: Option<&str>, target: &Path) -> Result<()> {
+pub fn check(earlier: Option<&Path>, target: &Path) -> Result<()> {
     let site = Site::from_environment()?;
     // A second check would delete the servers of the first.
-    let _lock = site.lock("vm")?;
-    let servers = site.for_vm();
+    let _lock = site.lock("packages")?;
+    let servers = site.for_packages();
     let port = |service: Service| service.port(servers.port_base).to_string();
     let mut command = script("check-vm.sh");
     command.arg(output_folder()).arg(target.join("vm")).arg(BASELINE).args(earlier);

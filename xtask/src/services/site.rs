@@ -88,9 +88,9 @@ impl Site {
         }
     }
 
-    /// Returns the site for the servers of `xtask dist --vm`, which stops and wipes them.
-    pub fn for_vm(&self) -> Self {
-        Self { folder: self.folder.join("vm"), port_base: self.port_base + 3 * PORT_SPAN, ..self.clone() }
+    /// Returns the site for the servers of `xtask dist`, which stops and wipes them.
+    pub fn for_packages(&self) -> Self {
+        Self { folder: self.folder.join("dist"), port_base: self.port_base + 3 * PORT_SPAN, ..self.clone() }
     }
 
     /// Returns the environment variables that make a child xtask use this site.

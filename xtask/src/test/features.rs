@@ -1,7 +1,5 @@
 //! The `features` step: compiles the feature sets that the tests do not use, to find missing `cfg` gates.
 
-use std::process::Command;
-
 use anyhow::{Context, Result, bail};
 
 use crate::workspace;
@@ -24,9 +22,8 @@ pub fn check() -> Result<()> {
 /// Returns arguments with which cargo does not compile [`UNLINKED`]. It skips the build script of a library
 /// whose link settings are given.
 pub fn skip_c_libraries() -> Result<[String; 2]> {
-    let host = Command::new("rustc").args(["--print", "host-tuple"]).output().context("cannot run rustc")?;
-    let host = String::from_utf8(host.stdout)?;
-    Ok(UNLINKED.map(|library| format!("--config=target.{}.{library}.rustc-link-lib=[]", host.trim())))
+    let host = workspace::host_platform()?;
+    Ok(UNLINKED.map(|library| format!("--config=target.{host}.{library}.rustc-link-lib=[]")))
 }
 
 /// Warnings about unused code are expected, so the output is shown only after an error.
