@@ -356,8 +356,8 @@ sections! {
         pub cap_seconds: u64 = RetryPolicy::default().cap.as_secs(),
         /// The random share of each delay, 0 to 1.
         pub jitter: Fraction = Fraction(RetryPolicy::default().jitter),
-        /// After this many counted attempts the event is marked DEAD, but only if other events on its route
-        /// succeed.
+        /// After this many counted attempts the event is marked DEAD, but only if other events of its type
+        /// succeed on its route.
         pub attempts_max: u64 = RetryPolicy::default().attempts_max.into(),
         /// A younger event is never marked DEAD because of `attempts_max`.
         pub min_age_before_dead_seconds: u64 = RetryPolicy::default().min_age_before_dead.as_secs(),

@@ -103,7 +103,8 @@ sections! {
         /// [A rule](#consumerguard) that keeps an old event from overwriting a newer one.
         pub guard: Option<RawGuard>,
         /// After this many failures a message becomes a dead letter, but only if other messages succeed.
-        /// Failures caused by locks, outages, restarts or missing columns do not count.
+        /// Failures caused by locks, outages, restarts or missing columns do not count. For pushes, setting this key also
+        /// [removes the minimum age](../behaviour/failures.md#your-own-attempt-limit).
         pub attempts_max: u64 = ConsumerSettings::default().attempts_max.into(),
         /// The delay before the first retry. It doubles up to one minute.
         pub retry_delay_seconds: u64 = ConsumerSettings::default().retry_delay.as_secs(),

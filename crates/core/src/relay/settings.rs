@@ -52,7 +52,7 @@ pub struct RelaySettings {
 /// The order in which events are published.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {
-    /// No ordering guarantee, for the highest throughput.
+    /// No event waits for the confirmation of an earlier one. That keeps no order, unless a leader reads the rows in sequence.
     #[default]
     Competing,
     /// Each event is published only after the previous event of its aggregate is SENT. The store must claim

@@ -14,9 +14,9 @@
 //! The stalled lanes share one timer. When it is due, the rewind calls `lift`. A lane stays stalled until none of its
 //! events is in flight, because each of those may still fail.
 //!
-//! An event that keeps failing while others succeed is the cause of its own failure, and must not hold its lane for
-//! ever. A [`Series`] detects that. The event types that have failed then *yield*: their failed rows are retried
-//! later, and are overtaken. Other types keep their order.
+//! An event that keeps failing while others succeed must not hold its lane for ever. For example, if one partition is down,
+//! its lanes are retried every 0.1 to 5 seconds. A minute after the destination has confirmed another event, the types that
+//! have failed *yield*: their failed rows lose their place, and are retried like any other row. Other types keep their order.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;

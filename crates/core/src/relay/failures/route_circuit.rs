@@ -1,5 +1,5 @@
-//! The circuit breaker of one route (destination, event type and route key). It tracks which events succeeded
-//! and failed on the route, and decides whether the event or the route caused a failure.
+//! The circuit breaker of one route: a destination, an event type and the configured key. All keys of a template share
+//! one circuit. It tracks which events succeeded and failed, and decides whether the event or the route caused a failure.
 //!
 //! An event is at fault if it fails again after another event has succeeded on the route. The route is at
 //! fault if events of several aggregates fail with no success in between. The circuit then opens, and only an

@@ -15,8 +15,8 @@ use crate::failure::{FailureHistory, FailureVerdict};
 use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
-/// Strikes that prove an event to be the cause. An outage adds at most one, so a healthy event would have to
-/// be tried during four outages in a row, and never between them.
+/// Strikes that prove an event to be the cause. A first failure is none, and an outage adds at most one, so a healthy
+/// event would have to be tried during four outages in a row, and never between them.
 const STRIKES_TO_PROVE: u32 = 3;
 /// Maximum number of failed events tracked per failure domain. Further events get no strikes until there is space.
 const FAILED_MAX: usize = 10_000;

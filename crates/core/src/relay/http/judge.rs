@@ -1,8 +1,8 @@
 //! Decides what happens to an event after its HTTP call. A failure leads to a retry, a release, or a dead letter.
 //!
 //! The status code does not show whether the event or the provider is at fault, so `evidence.rs` compares
-//! events. A *strike* is a repeated failure of an event while other events succeed. Only a strike counts as
-//! an attempt, and an event is *proven* to be the cause after several. Other failures count towards the
+//! events. A *strike* is a repeated failure of an event while other events succeed. Unless the user has set a limit,
+//! only a strike counts as an attempt. An event is *proven* to be the cause after several. Other failures count towards the
 //! circuit breakers of the event's failure domain (`domain.rs` and `docs/internals/decisions/0014`).
 //!
 //! A *domain* is a set of a destination's events that are expected to fail together. Its *backlog* is the untried

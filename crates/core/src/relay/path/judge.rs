@@ -2,8 +2,8 @@
 //! steps that both policies use.
 //!
 //! `Transition::Retry` counts the attempt, and `Transition::Release` does not. A failure counts only if the destination
-//! was healthy at the time, so even a long outage dead-letters nothing. A row is dead-lettered only if it fails again
-//! after another event succeeded on the same route (`failures/route_circuit.rs`).
+//! seemed healthy at the time, so an outage counts only for the publishes that reveal it. A row is dead-lettered only if it
+//! fails again after another event succeeded on the same route (`failures/route_circuit.rs`).
 
 use std::time::Duration;
 
