@@ -247,7 +247,7 @@ impl AmqpSession {
         match self.phase {
             SessionPhase::Open => self.finish(CloseReason { code: 0, text, by: ClosedBy::Network }, now),
             SessionPhase::Closing(_) => {
-                self.finish(requested_close("closed without a reply from the server"), now)
+                self.finish(requested_close("closed without a reply from the server"), now);
             }
             SessionPhase::Ended(_) => {}
         }
@@ -320,7 +320,7 @@ impl AmqpSession {
         let reason = reason.unwrap_or_else(|| requested_close("the connection is being closed"));
         match command {
             ConnectionCommand::OpenChannel { reply } => {
-                drop(reply.send(Err(ChannelError::ConnectionLost(reason))))
+                drop(reply.send(Err(ChannelError::ConnectionLost(reason))));
             }
             ConnectionCommand::Call(call) => drop(call.reply.send(Err(ChannelError::ConnectionLost(reason)))),
             ConnectionCommand::Publish(publish) => {

@@ -377,10 +377,10 @@ impl<H> Tracker<H> {
     ) {
         match request {
             HandleRequest::Settle(settlement) => {
-                self.handle_settlement_answer(ticket, settlement, answer, now)
+                self.handle_settlement_answer(ticket, settlement, answer, now);
             }
             HandleRequest::Extend(duration) => {
-                self.handle_extension_answer(ticket, duration, answer, sent, now)
+                self.handle_extension_answer(ticket, duration, answer, sent, now);
             }
         }
     }
