@@ -6,4 +6,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . packaging/tools.sh
 
+# OpenSSL has AVX-512 functions, which it calls only on processors that support them. Zig compiles those only with this
+# flag, which by itself enables no instruction.
+[[ $1 != x86_64-* ]] || export CPPFLAGS=-mevex512
+
 exec cargo-zigbuild zigbuild --profile dist --target "$1.$GLIBC_MINIMUM" "${@:2}"

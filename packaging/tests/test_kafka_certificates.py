@@ -56,7 +56,12 @@ def is_trusted(system: Path, settings: dict[str, Path]) -> bool:
     script = 'mount --bind "$1" /etc/ssl/certs && exec "$2" topology apply 2>&1'
     command = ["unshare", "--mount", "sh", "-c", script, "sh", str(system), variable("BINARY")]
     done = subprocess.run(
-        command, cwd=system.parent, env=environment, stdout=subprocess.PIPE, text=True, timeout=DEADLINE_SECONDS
+        command,
+        cwd=system.parent,
+        env=environment,
+        stdout=subprocess.PIPE,
+        text=True,
+        timeout=DEADLINE_SECONDS,
     )
 
     assert done.returncode == 0 or "certificate verify failed" in done.stdout, done.stdout
