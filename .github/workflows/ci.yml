@@ -58,3 +58,9 @@ jobs:
           persist-credentials: false
       - run: rustup toolchain install $env:RUSTUP_TOOLCHAIN --profile minimal
       - run: cargo run --locked -- demo
+      - name: Check that only its owner can read a generated key
+        run: |
+          New-Item shop.db
+          target/debug/consign init --database sqlite:shop.db --push-to http://127.0.0.1:8000/ --yes
+          $rules = (Get-Acl webhook.key).GetAccessRules($true, $true, [Security.Principal.SecurityIdentifier])
+          if ("$($rules.IdentityReference)" -ne "S-1-3-4") { throw "others have access: $($rules.IdentityReference)" }
