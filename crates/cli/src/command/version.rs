@@ -7,13 +7,14 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const COMMIT: &str = env!("CONSIGN_COMMIT");
 /// The format of the rows and queue files that this build writes. `CONTRIBUTING.md` lists that of each release.
 const DATA_FORMAT: u32 = 8;
-const FEATURES: [(&str, bool); 6] = [
+const FEATURES: [(&str, bool); 7] = [
     ("aws", cfg!(feature = "aws")),
     ("failpoints", cfg!(feature = "failpoints")),
     ("kafka", cfg!(feature = "kafka")),
     ("mutants", cfg!(feature = "mutants")),
     ("otel", cfg!(feature = "otel")),
     ("tools", cfg!(feature = "tools")),
+    ("vendored-openssl", cfg!(feature = "vendored-openssl")),
 ];
 
 #[derive(Debug, clap::Args)]
