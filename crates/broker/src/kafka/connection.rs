@@ -102,14 +102,19 @@ impl Tls {
             }
         }
 
-        // A vendored OpenSSL does not know where this system keeps its certificates. With "probe", librdkafka tries the
-        // usual paths, but then ignores OpenSSL's variables (`rd_kafka_ssl_set_certs` in rdkafka_ssl.c).
-        let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-        let has_own_authorities = self.ca_file.is_some() || is_set("SSL_CERT_FILE") || is_set("SSL_CERT_DIR");
-        if cfg!(feature = "vendored-openssl") && !has_own_authorities {
-            config.set("ssl.ca.location", "probe");
+        if cfg!(feature = "vendored-openssl") && self.ca_file.is_none() {
+            config.set("ssl.ca.location", vendored_ca_location());
         }
     }
+}
+
+/// A vendored OpenSSL does not know where this system keeps its certificates. With "probe", librdkafka tries the usual
+/// paths. It also does so by default if OpenSSL is linked statically, and then ignores OpenSSL's variables
+/// (`rd_kafka_ssl_set_certs` in `rdkafka_ssl.c`).
+fn vendored_ca_location() -> String {
+    let read = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+    let named = read("SSL_CERT_FILE").or_else(|| read("SSL_CERT_DIR"));
+    named.map_or_else(|| "probe".to_owned(), |path| path.to_string_lossy().into_owned())
 }
 
 impl Sasl {
