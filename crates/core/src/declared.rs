@@ -11,7 +11,8 @@
 //! *comparison* lists the fields that must be equal in a duplicate. The inbox deduplicates by the [`Operation`],
 //! and runs the [`DeclaredChange`] in the marker's transaction if the operation is new.
 //!
-//! The key and the comparison may not use headers, which can differ between duplicates of one event.
+//! The key and the comparison may not use headers, which can differ between duplicates of one event. As the only
+//! exception, the key may use `consign-outbox`.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

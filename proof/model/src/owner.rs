@@ -7,9 +7,9 @@
 //! | `Expire` | the lease expires, for the leader no later than for the database; the leader's pending work continues, as after a pause |
 //! | `Read`, `SkipsLocked` | `leader_read.sql` and `leader_lock.sql` |
 //! | `FirstClaims`, `TakeOthers` | `FetchMode::Inherit` (`core/src/leader.rs`): a new leader claims its first rows, which may be other events |
-//! | `Claim`, `Admits` | `Ownership::admit` (`store/src/outbox/relay/claim.rs`) |
+//! | `Claim`, `Admits` | `LeaderLease::admit` (`store/src/outbox/relay/leader_lease.rs`) |
 //! | `Write`, `StillNew`, `Checksum` | `leader_sent.sql` and the `unclaimed` line of `claim_mark.sql`, which lock the row |
-//! | `CheckLeader`, `Fence`, `FenceAfterLock` | `Unclaimed::owns` (`store/src/outbox/exclusive/unclaimed.rs`), which takes no lock |
+//! | `CheckLeader`, `Fence`, `FenceAfterLock` | `Unclaimed::is_leader` (`store/src/outbox/exclusive/unclaimed.rs`), which takes no lock |
 //! | `Commit`, `CommitUnanswered` | the settle commits, and is retried if the reply is lost |
 //! | `Leave`, `LeavesIdle` | `ExclusiveOutbox::release` |
 //! | `Edit`, `Discard`, `Revive` | an application update, `consign dead discard`, and `requeue` or `replay` |

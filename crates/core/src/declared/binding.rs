@@ -23,7 +23,8 @@ pub type Fields = BTreeMap<String, Value>;
 pub enum BindingSource {
     /// A JSON pointer (RFC 6901) into the payload; the empty pointer is the whole payload.
     Pointer(String),
-    /// A message header. Headers can differ between duplicates, so keys and comparisons cannot use them.
+    /// A message header. Headers can differ between duplicates, so comparisons cannot use them, and keys can use
+    /// only `consign-outbox`.
     Header(String),
 }
 
