@@ -50,7 +50,7 @@ use relays::Relays;
 #[command(
     after_help = "Examples:\n  consign run --config consign.toml\n  CONSIGN_CONFIG=consign.toml consign \
          relay\n  consign run --until-idle --timeout 30s\n\nSIGTERM or Ctrl-C starts a graceful shutdown, and a second signal exits immediately. \
-         Neither loses events.\nSIGHUP reloads outboxes, routes, retry policies, relay limits and provider \
+         Neither loses events.\nOn Unix, SIGHUP reloads outboxes, routes, retry policies, relay limits and provider \
          credentials, and detects new table columns."
 )]
 pub struct Arguments {
