@@ -33,7 +33,7 @@ use crate::services::site::{FLUSH, Site};
 use crate::services::{self, host, program};
 use crate::{api, dependencies, docs, fuzz, simulate, tidy, torture, workspace};
 use build::Build;
-use history::{History, Verdict};
+use history::{History, TestVerdict};
 use options::{Options, Step};
 use runner::{Finished, Job};
 use scratch::Scratch;
@@ -271,11 +271,11 @@ impl Run {
                 let id = result.id();
                 let needs_toolchains = by_id.get(&id).is_some_and(|test| test.needs.mentions("toolchains"));
                 let verdict = match result.failure {
-                    Some(_) => Verdict::Failed,
+                    Some(_) => TestVerdict::Failed,
                     None if needs_toolchains && lacks_toolchain || warning(result).is_some() => {
-                        Verdict::Warned
+                        TestVerdict::Warned
                     }
-                    None => Verdict::Passed,
+                    None => TestVerdict::Passed,
                 };
                 history.record(&id, verdict, result.took, result.cpu);
             };

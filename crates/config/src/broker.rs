@@ -89,7 +89,7 @@ macro_rules! brokers {
             }
 
             pub(crate) fn internals(&self) -> &dyn BrokerInternals {
-                match self { $($(#[cfg(feature = $feature)])? Self::$variant(config) => config.as_preview(),)* }
+                match self { $($(#[cfg(feature = $feature)])? Self::$variant(config) => config.as_internals(),)* }
             }
         }
 
@@ -517,7 +517,7 @@ trait Erased: BrokerConfig + BrokerInternals + Sized {
         self
     }
 
-    fn as_preview(&self) -> &dyn BrokerInternals {
+    fn as_internals(&self) -> &dyn BrokerInternals {
         self
     }
 }

@@ -87,10 +87,10 @@ impl Setup {
 struct Measurement {
     figures: Report,
     goal: &'static str,
-    verdict: Verdict,
+    verdict: GoalVerdict,
 }
 
-enum Verdict {
+enum GoalVerdict {
     Met,
     Missed,
     /// The goal does not apply, for this reason.
@@ -99,7 +99,7 @@ enum Verdict {
     Failed(String),
 }
 
-impl Verdict {
+impl GoalVerdict {
     /// A goal applies only to a setup of its standard size.
     fn of(is_standard: bool, is_met: bool) -> Self {
         match (is_standard, is_met) {
@@ -218,9 +218,9 @@ async fn measure(setup: Setup, server: &Server, arguments: &Arguments) -> anyhow
 fn describe(Measurement { figures, goal, verdict }: Measurement) -> Report {
     let figures = figures.figure("goal", goal);
     match verdict {
-        Verdict::Met => figures.figure("result", "met"),
-        Verdict::Missed => figures.figure("result", "missed"),
-        Verdict::Measured(reason) => figures.figure("result", "measured").figure("reason", reason),
-        Verdict::Failed(reason) => figures.figure("result", "failed").figure("reason", reason),
+        GoalVerdict::Met => figures.figure("result", "met"),
+        GoalVerdict::Missed => figures.figure("result", "missed"),
+        GoalVerdict::Measured(reason) => figures.figure("result", "measured").figure("reason", reason),
+        GoalVerdict::Failed(reason) => figures.figure("result", "failed").figure("reason", reason),
     }
 }

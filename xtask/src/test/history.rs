@@ -14,14 +14,14 @@ use anyhow::{Context, Result};
 const FULL: &str = "full";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum TestVerdict {
     Passed,
     /// Passed with a warning, such as a missing tool. A resumed run repeats it, so that the warning is not lost.
     Warned,
     Failed,
 }
 
-impl Verdict {
+impl TestVerdict {
     fn word(self) -> &'static str {
         match self {
             Self::Passed => "passed",
@@ -48,7 +48,7 @@ pub struct Failures {
 }
 
 struct Entry {
-    verdict: Verdict,
+    verdict: TestVerdict,
     is_full: bool,
     id: String,
     /// Whether the result is for the current files.
@@ -58,7 +58,7 @@ struct Entry {
 
 impl History {
     /// Appends a result. A write error is only printed, because the remaining tests can still run.
-    pub fn record(&self, id: &str, verdict: Verdict, took: Duration, cpu: Duration) {
+    pub fn record(&self, id: &str, verdict: TestVerdict, took: Duration, cpu: Duration) {
         let run = if self.is_full { FULL } else { "default" };
         let [took, cpu] = [took, cpu].map(|time| time.as_secs_f64());
         let line = format!("{}\t{run}\t{took:.2}\t{cpu:.2}\t{id}\t{}\n", verdict.word(), self.tree);
@@ -73,7 +73,7 @@ impl History {
         let latest: BTreeMap<_, _> =
             self.read()?.into_iter().map(|entry| (entry.id.clone(), entry)).collect();
         let mut failures = Failures::default();
-        for entry in latest.into_values().filter(|entry| entry.verdict == Verdict::Failed) {
+        for entry in latest.into_values().filter(|entry| entry.verdict == TestVerdict::Failed) {
             failures.ids.insert(entry.id);
             failures.is_full |= entry.is_full;
         }
@@ -84,7 +84,7 @@ impl History {
     pub fn passed_in_full(&self) -> Result<BTreeSet<String>> {
         let mut passed = BTreeSet::new();
         for entry in self.read()?.into_iter().filter(|entry| entry.is_current) {
-            if entry.verdict != Verdict::Passed {
+            if entry.verdict != TestVerdict::Passed {
                 passed.remove(&entry.id);
             } else if entry.is_full {
                 passed.insert(entry.id);
@@ -98,7 +98,7 @@ impl History {
         let mut failed = BTreeSet::new();
         let mut passed_later = BTreeSet::new();
         for entry in self.read()?.into_iter().filter(|entry| entry.is_current) {
-            if entry.verdict == Verdict::Failed {
+            if entry.verdict == TestVerdict::Failed {
                 failed.insert(entry.id);
             } else if failed.contains(&entry.id) {
                 passed_later.insert(entry.id);
@@ -122,7 +122,7 @@ impl History {
 
     /// Drops the passes on the current files, which may really have tested an edited version.
     pub fn discard_passes(&self) -> Result<()> {
-        self.retain_from_latest(|entry| !entry.is_current || entry.verdict == Verdict::Failed)
+        self.retain_from_latest(|entry| !entry.is_current || entry.verdict == TestVerdict::Failed)
     }
 
     fn retain_from_latest(&self, keep: impl FnMut(&Entry) -> bool) -> Result<()> {
@@ -138,7 +138,7 @@ impl History {
         };
         let parse = |line: &str| {
             let [word, run, _, _, id, tree] = line.split('\t').collect::<Vec<_>>()[..] else { return None };
-            let verdict = [Verdict::Passed, Verdict::Warned, Verdict::Failed]
+            let verdict = [TestVerdict::Passed, TestVerdict::Warned, TestVerdict::Failed]
                 .into_iter()
                 .find(|it| it.word() == word)?;
             Some(Entry {
@@ -155,7 +155,7 @@ impl History {
 
 #[cfg(test)]
 mod tests {
-    use super::Verdict::{Failed, Passed, Warned};
+    use super::TestVerdict::{Failed, Passed, Warned};
     use super::*;
 
     fn history(name: &str) -> History {
@@ -163,7 +163,7 @@ mod tests {
         History { file, is_full: true, tree: "one".into() }
     }
 
-    fn record(history: &History, results: &[(&str, Verdict)]) {
+    fn record(history: &History, results: &[(&str, TestVerdict)]) {
         for &(id, verdict) in results {
             history.record(id, verdict, Duration::from_millis(1500), Duration::from_millis(250));
         }

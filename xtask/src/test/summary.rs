@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use super::cpu_time;
-use super::history::{History, Verdict};
+use super::history::{History, TestVerdict};
 use super::runner::Finished;
 
 const SLOWEST_TESTS: usize = 20;
@@ -81,9 +81,9 @@ impl Summary {
     ) {
         let warnings = self.step(name, work);
         let verdict = match warnings.as_deref() {
-            Some([]) => Verdict::Passed,
-            Some(_) => Verdict::Warned,
-            None => Verdict::Failed,
+            Some([]) => TestVerdict::Passed,
+            Some(_) => TestVerdict::Warned,
+            None => TestVerdict::Failed,
         };
         let step = self.steps.last().expect("the step has run");
         history.record(name, verdict, step.took, step.cpu);

@@ -82,7 +82,7 @@ pub struct Page {
 
 /// What the store does with a [`Page`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum PageDecision {
     /// Take its rows.
     Take,
     /// Plan again, because an earlier row may be missing from the page.
@@ -232,12 +232,12 @@ impl InSequence<'_> {
     }
 
     /// Judges the result of [`Plan::Read`]. A discarded page ends its pass.
-    pub fn review_page(&mut self, now: Monotonic, request: &ClaimRequest, page: Page) -> Verdict {
+    pub fn review_page(&mut self, now: Monotonic, request: &ClaimRequest, page: Page) -> PageDecision {
         let reading = self.reading();
         reading.query_time += page.took;
         let Some(has_stray_claims) = page.has_stray_claims else {
             // An empty page overtakes nothing, and does not show that the stray claims are gone.
-            return Verdict::Take;
+            return PageDecision::Take;
         };
         reading.stray_claims.record(now, has_stray_claims);
         if reading.stray_claims.are_awaited(now, request.length) {
@@ -246,10 +246,10 @@ impl InSequence<'_> {
             // This query has returned some of the due rows, which need not be the first. The next pass gets a horizon.
             reading.pass.has_seen_backlog = true;
         } else {
-            return Verdict::Take;
+            return PageDecision::Take;
         }
         reading.pass.rewind();
-        Verdict::Discard
+        PageDecision::Discard
     }
 
     /// Returns whether the last page with rows had stray claims.
@@ -335,8 +335,8 @@ impl InSequence<'_> {
 mod tests {
     use super::*;
 
-    /// Returns the verdicts on pages that are read at these seconds, with a row lease of 30 seconds.
-    fn review<const N: usize>(pages: [(u64, Option<bool>); N]) -> [Verdict; N] {
+    /// Returns the decisions on pages that are read at these seconds, with a row lease of 30 seconds.
+    fn review<const N: usize>(pages: [(u64, Option<bool>); N]) -> [PageDecision; N] {
         let mut leader = Leader::new(10);
         pages.map(|(second, has_stray_claims)| {
             let now = Monotonic::new(Duration::from_secs(second));
@@ -348,15 +348,18 @@ mod tests {
 
     #[test]
     fn an_empty_page_does_not_restart_the_wait_for_a_stray_claim() {
-        let verdicts = review([(0, Some(true)), (60, Some(true)), (61, None), (62, Some(true))]);
+        let decisions = review([(0, Some(true)), (60, Some(true)), (61, None), (62, Some(true))]);
 
-        assert_eq!(verdicts, [Verdict::Discard, Verdict::Take, Verdict::Take, Verdict::Take]);
+        assert_eq!(
+            decisions,
+            [PageDecision::Discard, PageDecision::Take, PageDecision::Take, PageDecision::Take]
+        );
     }
 
     #[test]
     fn a_new_stray_claim_is_awaited_once_the_earlier_one_is_gone() {
-        let verdicts = review([(0, Some(true)), (61, Some(false)), (62, Some(true))]);
+        let decisions = review([(0, Some(true)), (61, Some(false)), (62, Some(true))]);
 
-        assert_eq!(verdicts, [Verdict::Discard, Verdict::Take, Verdict::Discard]);
+        assert_eq!(decisions, [PageDecision::Discard, PageDecision::Take, PageDecision::Discard]);
     }
 }

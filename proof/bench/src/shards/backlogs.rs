@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use super::deployment::{Deployment, Events, Layout};
 use super::queue_file::STALLED;
 use super::server::Server;
-use super::{Arguments, EVENTS, Measurement, Verdict};
+use super::{Arguments, EVENTS, GoalVerdict, Measurement};
 use crate::relay_process::peak_mib;
 use crate::rounded;
 use crate::runner::Report;
@@ -58,9 +58,12 @@ pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::R
         .figure("drain_seconds", rounded(seconds))
         .figure("relay_peak_rss_mib", rounded(peak));
     let verdict = if published < events {
-        Verdict::unpublished(published, events)
+        GoalVerdict::unpublished(published, events)
     } else {
-        Verdict::of(outboxes == OUTBOXES && arguments.events == EVENTS, peak <= GOAL_MIB && duplicates == 0)
+        GoalVerdict::of(
+            outboxes == OUTBOXES && arguments.events == EVENTS,
+            peak <= GOAL_MIB && duplicates == 0,
+        )
     };
     Ok(Measurement { figures, goal: "at most 200 MiB, and no duplicate", verdict })
 }

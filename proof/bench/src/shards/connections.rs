@@ -9,7 +9,7 @@ use tokio::time::{interval, sleep, timeout};
 
 use super::deployment::{Deployment, Events, Layout, Relay};
 use super::server::Server;
-use super::{Arguments, EVENTS, Measurement, Verdict};
+use super::{Arguments, EVENTS, GoalVerdict, Measurement};
 use crate::runner::Report;
 
 const FEW: u32 = 10;
@@ -36,14 +36,15 @@ struct Outcome {
     peak_connections: i64,
     could_log_in: bool,
     max_connections: i64,
-    failure: Option<Verdict>,
+    failure: Option<GoalVerdict>,
 }
 
 pub(super) async fn few_databases(server: &Server, arguments: &Arguments) -> anyhow::Result<Measurement> {
     let databases = arguments.outboxes.unwrap_or(FEW);
     let Outcome { figures, peak_connections, failure, .. } = measure(server, databases, arguments).await?;
     let is_standard = databases == FEW && arguments.events >= EVENTS;
-    let verdict = failure.unwrap_or_else(|| Verdict::of(is_standard, peak_connections <= GOAL_CONNECTIONS));
+    let verdict =
+        failure.unwrap_or_else(|| GoalVerdict::of(is_standard, peak_connections <= GOAL_CONNECTIONS));
     Ok(Measurement { figures, goal: "at most 30 connections", verdict })
 }
 
@@ -53,10 +54,10 @@ pub(super) async fn many_databases(server: &Server, arguments: &Arguments) -> an
         measure(server, databases, arguments).await?;
     let verdict = match failure {
         Some(failure) => failure,
-        None if max_connections != GOAL_MAX_CONNECTIONS => Verdict::Measured(format!(
+        None if max_connections != GOAL_MAX_CONNECTIONS => GoalVerdict::Measured(format!(
             "the goal is for max_connections = {GOAL_MAX_CONNECTIONS}, and this server has {max_connections}"
         )),
-        None => Verdict::of(databases == MANY && arguments.events >= EVENTS, could_log_in),
+        None => GoalVerdict::of(databases == MANY && arguments.events >= EVENTS, could_log_in),
     };
     Ok(Measurement { figures, goal: "all publish, and the application can log in", verdict })
 }
@@ -95,7 +96,7 @@ async fn measure(server: &Server, databases: u32, arguments: &Arguments) -> anyh
         peak_connections: idle.peak_connections.max(publishing.peak_connections),
         could_log_in,
         max_connections,
-        failure: (published < events).then(|| Verdict::unpublished(published, events)),
+        failure: (published < events).then(|| GoalVerdict::unpublished(published, events)),
     })
 }
 

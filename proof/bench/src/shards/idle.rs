@@ -11,7 +11,7 @@ use super::counting_proxy::CountingProxy;
 use super::deployment::{Deployment, Events, Layout, Relay};
 use super::queue_file::STALLED;
 use super::server::Server;
-use super::{Arguments, Measurement, SECONDS, Verdict};
+use super::{Arguments, GoalVerdict, Measurement, SECONDS};
 use crate::runner::Report;
 use crate::{median, rounded};
 
@@ -56,7 +56,7 @@ pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::R
     Ok(Measurement {
         figures,
         goal: "at most 300 statements a second, and a first event within a second",
-        verdict: Verdict::of(schemas == SCHEMAS && arguments.seconds >= SECONDS, is_met),
+        verdict: GoalVerdict::of(schemas == SCHEMAS && arguments.seconds >= SECONDS, is_met),
     })
 }
 

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::deployment::{Deployment, Layout, Relay};
 use super::server::Server;
-use super::{Arguments, Measurement, Verdict};
+use super::{Arguments, GoalVerdict, Measurement};
 use crate::rounded;
 use crate::runner::Report;
 
@@ -49,7 +49,7 @@ pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::R
         .figure("leaders_per_relay", leaders.to_vec())
         .detail("leaders_per_relay_max", most)
         .figure("seconds_until_spread", elapsed.map(|elapsed| rounded(elapsed.as_secs_f64())));
-    let verdict = Verdict::of(outboxes == OUTBOXES, elapsed.is_some_and(|elapsed| elapsed <= GOAL));
+    let verdict = GoalVerdict::of(outboxes == OUTBOXES, elapsed.is_some_and(|elapsed| elapsed <= GOAL));
     Ok(Measurement { figures, goal: "at most 5 each, within a minute", verdict })
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::internal::sequence::{self, Fetched, InSequence, Page, Read, Verdict};
+use consign_core::internal::sequence::{self, Fetched, InSequence, Page, PageDecision, Read};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::Claimed;
 
@@ -42,7 +42,7 @@ impl SimStore {
                 }
                 sequence::Plan::Read(read) => {
                     let (page, rows) = self.read_page(log, request, &read);
-                    if leader.review_page(log.now, request, page) == Verdict::Take {
+                    if leader.review_page(log.now, request, page) == PageDecision::Take {
                         break (read, rows);
                     }
                     log.met.meet_if(page.has_stray_claims == Some(true), Met::AwaitedStrayClaims);
