@@ -47,7 +47,8 @@ check checksums env --chdir "$packages" sha256sum --check SHA256SUMS
 check 'release files' "$packaging/release-files.sh" release "$packages"
 check 'tarball binary' cmp tarball/bin/consign \
     <(tar --extract --to-stdout --file "$packages"/command/consign-outbox-cli-linux-*.tgz package/consign)
-check 'tarball version' diff <(tarball/bin/consign --version) <("$consign" --version)
+check 'tarball version' diff <("$consign" version --json | jq .) \
+    <(tarball/bin/consign version --json | jq '.features -= ["vendored-openssl"]')
 check_isolated "glibc $GLIBC_MINIMUM" unshare --net "$packaging/checks/portable.sh" tarball/bin/consign
 check versions "$packaging/checks/versions.sh" "$version"
 check 'Debian package' lintian --fail-on error,warning "$packages"/consign_*.deb
