@@ -40,14 +40,14 @@ sections! {
         pub unwrap_json: bool,
         /// `true` means that your service reads the queue and writes the markers, and consign never reads it.
         /// The only other keys are `name`, `source`, `queue`, `group`, `events`, `key`, `bind`, `fingerprint`,
-        /// `applied`, `keeps_records` and the `compare` keys, which serve `trace` and `reconcile`. The queue may be a
-        /// stream, and cannot be shared with a consumer that consign runs.
+        /// `applied`, `keeps_records`, `processing_seconds` and the `compare` keys, which serve `trace` and
+        /// `reconcile`. The queue may be a stream, and cannot be shared with a consumer that consign runs.
         pub external: bool,
         /// The URL of your service's endpoint, or the name of an HTTP destination. It needs no route. A message
         /// from `source` goes through the first outbox in the `[store]` database, and `message_bytes_max` is then at
         /// most 1048576, which is also its default. Without `source`, the only other keys are `name`, `events`,
-        /// `signing_files`, `success_status`, `concurrency`, `ordered`, `applied`, `keeps_records`, `attempts_max`
-        /// and `retry_delay_seconds`.
+        /// `signing_files`, `success_status`, `concurrency`, `ordered`, `applied`, `keeps_records`,
+        /// `processing_seconds`, `attempts_max` and `retry_delay_seconds`.
         pub push_to: Option<String>,
         /// With a URL in `push_to`: files with the keys that sign each request, as for an HTTP destination.
         pub signing_files: Vec<String>,
@@ -198,7 +198,8 @@ sections! {
     pub struct RawBinding {
         /// Required. A JSON pointer (RFC 6901) into the payload: `/order/id`.
         pub pointer: Option<String>,
-        /// Required. Instead of `pointer`: the name of a message header. Not allowed in keys or comparisons.
+        /// Required. Instead of `pointer`: the name of a message header. Not allowed in comparisons. Keys can use
+        /// only `consign-outbox`.
         pub header: Option<String>,
         /// Required. `"integer"`, `"decimal"`, `"string"`, `"boolean"`, `"json"` or `"timestamp"`. See
         /// [Bindings](../guides/sql-consumers.md#bindings).
