@@ -259,20 +259,11 @@ async fn forward(client: TcpStream, server: TcpStream, faults: watch::Receiver<F
 }
 
 /// A connection ends when a byte budget is spent, or when both directions reached their end.
+///
+/// The end of one direction must not cancel the other. That would drop the bytes which it is holding, and then
+/// forward the later ones, which no real network does.
 async fn both_finished(up: &mut Pump<'_>, down: &mut Pump<'_>) -> Cut {
-    let mut up_open = true;
-    let mut down_open = true;
-    while up_open || down_open {
-        let (cut, open) = tokio::select! {
-            cut = up.run(), if up_open => (cut, &mut up_open),
-            cut = down.run(), if down_open => (cut, &mut down_open),
-        };
-        if let Some(how) = cut {
-            return how;
-        }
-        *open = false;
-    }
-    Cut::Close
+    tokio::try_join!(up.run(), down.run()).err().unwrap_or(Cut::Close)
 }
 
 async fn wait_for_cut(mut faults: watch::Receiver<Faults>) -> Cut {
@@ -313,8 +304,8 @@ impl<'a> Pump<'a> {
         Self { from, to, direction, faults, counts, generation: 0, passed: 0 }
     }
 
-    /// Forwards bytes. Returns `None` at the end of the stream, or the cut that a fault requires.
-    async fn run(&mut self) -> Option<Cut> {
+    /// Forwards bytes until the stream ends. The error is the cut that a fault requires. Not cancel safe.
+    async fn run(&mut self) -> Result<(), Cut> {
         let mut buffer = vec![0; CHUNK_BYTES];
         loop {
             let count = match self.from.read(&mut buffer).await {
@@ -355,12 +346,12 @@ impl<'a> Pump<'a> {
                 break;
             }
             if matches!(faults.flow(self.direction), Flow::CutAfter(budget) if self.passed >= budget) {
-                return Some(Cut::Reset);
+                return Err(Cut::Reset);
             }
         }
         // Close only this direction: the other may still carry data.
         let _ = self.to.shutdown().await;
-        None
+        Ok(())
     }
 
     /// Uses slices of odd length, so that they end at arbitrary positions within the protocol's frames.

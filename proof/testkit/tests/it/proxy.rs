@@ -75,6 +75,28 @@ async fn a_half_closed_connection_still_answers() {
     assert_eq!(rest, "last words");
 }
 
+/// Otherwise a broker would get a message without the one before it, and a test would blame the relay's order.
+#[tokio::test]
+async fn held_bytes_survive_the_end_of_the_other_direction() {
+    let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
+    let proxy = Proxy::start(listener.local_addr().unwrap()).await.unwrap();
+    proxy.set(Direction::ToServer, Flow::Hold);
+    let mut client = connect(&proxy).await;
+    let (mut server, _) = within(PATIENCE, listener.accept()).await.unwrap();
+    client.write_all(b"first").await.unwrap();
+    eventually(PATIENCE, || async { proxy.bytes(Direction::ToServer) == 5 }).await;
+
+    server.shutdown().await.unwrap();
+    assert_eq!(end_of(&mut client).await.unwrap(), 0);
+    client.write_all(b" second").await.unwrap();
+    client.shutdown().await.unwrap();
+    proxy.heal();
+
+    let mut received = String::new();
+    within(PATIENCE, server.read_to_string(&mut received)).await.unwrap();
+    assert_eq!(received, "first second");
+}
+
 #[tokio::test]
 async fn swallowed_responses_never_reach_the_client() {
     let proxy = echo().await;
