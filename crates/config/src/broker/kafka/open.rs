@@ -19,10 +19,9 @@ use consign_store::SourceTable;
 use consign_store::introspection::Column;
 
 use super::{KafkaConfig, debezium, routes};
-use crate::broker::{
-    At, BrokerConfig, BrokerInternals, Destinations, NeededSetting, Target, TargetProbe, Work,
-};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Destinations, NeededSetting, Target, Work};
 use crate::checker::Checker;
+use crate::topology::publish_path::TargetProbe;
 
 impl KafkaConfig {
     /// Returns a client for topics, groups and offsets. It does not connect yet.

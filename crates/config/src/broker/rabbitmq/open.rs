@@ -19,10 +19,11 @@ use consign_core::finding::Finding;
 use super::{
     RabbitMqConfig, connect_options, dead_letters, errors, order, reach, timeout_in_milliseconds, topology,
 };
-use crate::broker::{At, BrokerConfig, BrokerInternals, Reach, Reader, TargetProbe, Work};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Reach, Reader, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 use crate::section::order::OrderPromise;
+use crate::topology::publish_path::TargetProbe;
 
 impl RabbitMqConfig {
     fn connect(&self) -> anyhow::Result<ConnectOptions> {

@@ -28,12 +28,11 @@ use consign_core::route::{DestinationName, Route};
 use super::classic::NEEDS_PROXY;
 use super::connect::{admin, connect_options, destination_options, order_lost, source_options, topology};
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
-use crate::broker::{
-    At, BrokerConfig, BrokerInternals, Destinations, Reach, Reader, Target, TargetProbe, Work,
-};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Destinations, Reach, Reader, Target, Work};
 use crate::checker::Checker;
 use crate::internal::rocketmq_lookup_admin;
 use crate::section::order::OrderPromise;
+use crate::topology::publish_path::TargetProbe;
 
 impl RocketMqConfig {
     fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {

@@ -15,10 +15,11 @@ use consign_core::route::{DestinationName, Route, RouteTable, Rule, Template};
 
 use super::AwsConfig;
 use crate::TlsFiles;
-use crate::broker::{At, BrokerConfig, BrokerInternals, Destinations, Reach, Target, TargetProbe, Work};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Destinations, Reach, Target, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 use crate::section::order::OrderPromise;
+use crate::topology::publish_path::TargetProbe;
 
 impl AwsConfig {
     fn administration(&self) -> Administration {
