@@ -23,22 +23,22 @@ pub enum ReadFault {
 }
 
 #[derive(Clone, Copy)]
-struct Plan {
+struct ReadFaultPlan {
     fault: ReadFault,
     /// The number of reads up to and including the one that fails.
     reads_left: u32,
 }
 
-static OF_PROCESS: LazyLock<Mutex<Option<Plan>>> = LazyLock::new(|| {
-    Mutex::new(std::env::var("CONSIGN_READ_FAULT").ok().and_then(|text| Plan::parse(&text)))
+static OF_PROCESS: LazyLock<Mutex<Option<ReadFaultPlan>>> = LazyLock::new(|| {
+    Mutex::new(std::env::var("CONSIGN_READ_FAULT").ok().and_then(|text| ReadFaultPlan::parse(&text)))
 });
 
 thread_local! {
     /// The plan of the future that this thread is polling.
-    static OF_FUTURE: Cell<Option<Plan>> = const { Cell::new(None) };
+    static OF_FUTURE: Cell<Option<ReadFaultPlan>> = const { Cell::new(None) };
 }
 
-impl Plan {
+impl ReadFaultPlan {
     fn parse(text: &str) -> Option<Self> {
         let (fault, nth) = text.split_once('@')?;
         let fault = match fault {
@@ -73,7 +73,7 @@ pub fn next_read_fault() -> Option<ReadFault> {
 
 /// Applies `plan` to the reads that `future` starts, and not to those of other tasks.
 pub async fn with_read_fault<F: Future + Unpin>(plan: Option<&str>, mut future: F) -> F::Output {
-    let mut plan = plan.filter(|_| IS_ENABLED).and_then(Plan::parse);
+    let mut plan = plan.filter(|_| IS_ENABLED).and_then(ReadFaultPlan::parse);
     poll_fn(|context| {
         OF_FUTURE.set(plan);
         let polled = Pin::new(&mut future).poll(context);

@@ -31,11 +31,11 @@ pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
     #[command(subcommand)]
-    action: Action,
+    action: ConflictsAction,
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Action {
+enum ConflictsAction {
     /// List conflicts, newest first.
     List(List),
     /// Show one conflict with both payloads.
@@ -99,13 +99,13 @@ struct Resolve {
 
 pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
-    if let Action::List(list) = &mut arguments.action {
+    if let ConflictsAction::List(list) = &mut arguments.action {
         use_stored_names(&config, &mut list.consumer);
     }
     match arguments.action {
-        Action::List(list) => self::list(&config, &list).await,
-        Action::Show { id, json } => show(&config, &id, Form::of(json)).await,
-        Action::Resolve(resolve) => self::resolve(&config, &resolve).await,
+        ConflictsAction::List(list) => self::list(&config, &list).await,
+        ConflictsAction::Show { id, json } => show(&config, &id, Form::of(json)).await,
+        ConflictsAction::Resolve(resolve) => self::resolve(&config, &resolve).await,
     }
 }
 

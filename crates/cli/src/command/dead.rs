@@ -41,11 +41,11 @@ pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
     #[command(subcommand)]
-    action: Action,
+    action: DeadAction,
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Action {
+enum DeadAction {
     /// List unresolved dead letters, oldest first.
     List {
         #[command(flatten)]
@@ -128,21 +128,21 @@ struct LetterSelection {
 
 pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
-    if let Action::List { filters, .. }
-    | Action::Requeue { selection: LetterSelection { filters, .. }, .. }
-    | Action::Discard(LetterSelection { filters, .. }) = &mut arguments.action
+    if let DeadAction::List { filters, .. }
+    | DeadAction::Requeue { selection: LetterSelection { filters, .. }, .. }
+    | DeadAction::Discard(LetterSelection { filters, .. }) = &mut arguments.action
     {
         // The tables know a renamed consumer by its `former_name`, so translate `--consumer`.
         use_stored_names(&config, filtered_consumer(filters));
     }
     match arguments.action {
-        Action::List { filters, limit, json } => list(&config, &filters, limit, Form::of(json)).await,
-        Action::Show { id, json } => show(&config, &id, Form::of(json)).await,
-        Action::Requeue { selection, new_effect } => {
+        DeadAction::List { filters, limit, json } => list(&config, &filters, limit, Form::of(json)).await,
+        DeadAction::Show { id, json } => show(&config, &id, Form::of(json)).await,
+        DeadAction::Requeue { selection, new_effect } => {
             decide(&config, if new_effect { Verb::Renew } else { Verb::Requeue }, selection).await
         }
-        Action::Resolve(arguments) => resolve::run(&config, arguments).await,
-        Action::Discard(selection) => decide(&config, Verb::Discard, selection).await,
+        DeadAction::Resolve(arguments) => resolve::run(&config, arguments).await,
+        DeadAction::Discard(selection) => decide(&config, Verb::Discard, selection).await,
     }
 }
 

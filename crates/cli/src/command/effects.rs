@@ -20,14 +20,14 @@ pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
     #[command(subcommand)]
-    action: Action,
+    action: EffectsAction,
     /// Print one JSON document.
     #[arg(long, global = true)]
     json: bool,
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Action {
+enum EffectsAction {
     /// List duplicated and in-doubt calls, with the idempotency key to look up at the provider.
     List {
         /// Maximum number of calls of each kind per provider.
@@ -49,7 +49,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let store = parts::open_store(&config).await?;
 
     match arguments.action {
-        Action::List { limit } => {
+        EffectsAction::List { limit } => {
             let mut all = Vec::new();
             let mut table = Table::new(["ID", "PROVIDER", "KEY", "DETAILS"]);
             for outbox in &config.outboxes {
@@ -74,7 +74,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             }
             Ok(if all.iter().any(|open| open.kind == "doubled") { Exit::Findings } else { Exit::Fine })
         }
-        Action::Resolve { id, actor } => {
+        EffectsAction::Resolve { id, actor } => {
             let (outbox, event_id) = letter::event(&config, &id)?;
             let mut decisions = Decisions::new(Form::of(arguments.json));
             if store.outbox(outbox)?.resolve_double(&event_id, &actor.audit()).await? {

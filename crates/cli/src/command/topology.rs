@@ -16,11 +16,11 @@ pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
     #[command(subcommand)]
-    action: Action,
+    action: TopologyAction,
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Action {
+enum TopologyAction {
     /// Compare the broker with the config, and change nothing.
     Check {
         /// Print one JSON document.
@@ -39,13 +39,13 @@ enum Action {
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     match arguments.action {
-        Action::Check { json } => {
+        TopologyAction::Check { json } => {
             let findings = topology::check(&config).await?;
             doctor::print(&findings, json)?;
             let errors = findings.iter().any(|finding| finding.severity == Severity::Error);
             Ok(if errors { Exit::Findings } else { Exit::Fine })
         }
-        Action::Apply { force } => {
+        TopologyAction::Apply { force } => {
             let errors = topology::errors_if_applied(&config).await?;
             eprint!("{}", errors.iter().map(doctor::lines).collect::<String>());
             anyhow::ensure!(

@@ -22,11 +22,11 @@ use consign_store::{Inbox, Outbox};
 use super::AnyFilter;
 use crate::schema::Validated;
 
-type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+type PartFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// Starts a service. See [`Service::start`].
 #[doc(hidden)]
-pub fn start_service(spec: ServiceSpec, shutdown: Shutdown) -> Work<Result<Service, StartError>> {
+pub fn start_service(spec: ServiceSpec, shutdown: Shutdown) -> PartFuture<Result<Service, StartError>> {
     Box::pin(Service::start(spec, shutdown))
 }
 
@@ -37,7 +37,7 @@ pub fn relay(
     shutdown: Shutdown,
     pauses: Pauses,
     table: Outbox,
-) -> Work<Totals> {
+) -> PartFuture<Totals> {
     Box::pin(runtime.run_with_pauses(shutdown, pauses, table))
 }
 
@@ -47,6 +47,6 @@ pub fn consumer(
     runtime: ConsumerRuntime<Inbox, Validated, AnyDestination, AnyFilter>,
     source: AnySource,
     shutdown: Shutdown,
-) -> Work<ConsumerEnd> {
+) -> PartFuture<ConsumerEnd> {
     Box::pin(runtime.run(source, shutdown))
 }

@@ -9,7 +9,7 @@ use consign_core::value::Value;
 use futures_util::{FutureExt, TryStreamExt};
 use sqlx::{AssertSqlSafe, Either, Executor, SqlSafeStr, SqliteConnection, Statement as _, query};
 
-use crate::driver::sqlite::value::{Bound, bind_value};
+use crate::driver::sqlite::value::{SqliteQuery, bind_value};
 use crate::driver::unit::UnitError;
 use crate::inbox::handlers::Plans;
 use crate::inbox::transaction::TransactionState;
@@ -137,7 +137,7 @@ async fn run_each(
 /// Runs a script, and pushes the row count of each statement to `rows`.
 async fn run_and_count(
     connection: &mut SqliteConnection,
-    statement: Bound<'_>,
+    statement: SqliteQuery<'_>,
     info: StatementInfo,
     rows: &mut Vec<u64>,
 ) -> Result<(), sqlx::Error> {

@@ -17,7 +17,7 @@ const FLOAT_DIGITS_MAX: usize = 15;
 /// The largest integer up to which a float is exact.
 const FLOAT_WHOLE_MAX: u128 = 1 << 53;
 
-pub(crate) type Bound<'q> = Query<'q, Sqlite, SqliteArguments>;
+pub(crate) type SqliteQuery<'q> = Query<'q, Sqlite, SqliteArguments>;
 
 /// Binds a value for one of consign's own statements. A decimal is bound as text, which the column's affinity
 /// may convert to a number; [`check_value`] has verified that this is lossless.
@@ -38,7 +38,7 @@ pub(crate) fn add(arguments: &mut SqliteArguments, value: &Bind<'_>) {
 
 /// Binds a value for a handler's statement. SQLite has no decimal type, so a short decimal is bound as a
 /// float, and a longer one as text, which text columns preserve.
-pub(crate) fn bind_value<'q>(statement: Bound<'q>, value: &'q Value) -> Bound<'q> {
+pub(crate) fn bind_value<'q>(statement: SqliteQuery<'q>, value: &'q Value) -> SqliteQuery<'q> {
     match value {
         Value::Null => statement.bind(None::<&str>),
         Value::Integer(number) => match i64::try_from(*number) {
