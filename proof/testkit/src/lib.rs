@@ -5,6 +5,7 @@
 //! - [`process`]: child processes that are killed when dropped.
 //! - [`proxy`]: a TCP proxy that injects network faults.
 //! - [`kafka`]: a proxy that fails Kafka's Produce requests.
+//! - [`rocketmq`]: requests to a RocketMQ broker, such as a change of its settings.
 //! - [`waiting`]: waiting for a condition, with a deadline.
 //! - [`random`]: seeded random numbers and unique names.
 //!
@@ -19,6 +20,7 @@ pub mod postgres;
 pub mod process;
 pub mod proxy;
 pub mod random;
+pub mod rocketmq;
 pub mod servers;
 #[cfg(feature = "sql")]
 pub mod sql;

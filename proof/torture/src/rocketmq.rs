@@ -4,9 +4,7 @@ use std::net::SocketAddr;
 
 use anyhow::{Context, Result, ensure};
 use consign_rocketmq::admin::{Admin, AdminOptions};
-use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use consign_testkit::rocketmq::set_broker_option;
 use tokio::time::timeout;
 
 use crate::audit::Received;
@@ -18,7 +16,6 @@ pub const PARTITIONS_PER_MASTER: u32 = 100;
 pub const USUAL_ROLE: &str = "ASYNC_MASTER";
 /// A group that every broker has.
 const GROUP: &str = "TOOLS_CONSUMER";
-const UPDATE_BROKER_CONFIG: u32 = 25;
 
 pub struct Cluster {
     admin: Admin,
@@ -63,22 +60,10 @@ impl Cluster {
     }
 }
 
-/// Sets `brokerRole` on a running master, as `mqadmin updateBrokerConfig` does.
+/// Sets `brokerRole` on a running master.
 pub async fn set_role(master: SocketAddr, role: &str) -> Result<()> {
-    let header = json!({ "code": UPDATE_BROKER_CONFIG, "language": "OTHER", "opaque": 1 }).to_string();
-    let request = format!("{header}brokerRole={role}");
-    let exchange = async {
-        // A frame begins with its own length and that of its header.
-        let mut stream = TcpStream::connect(master).await?;
-        stream.write_u32((4 + request.len()).try_into()?).await?;
-        stream.write_u32(header.len().try_into()?).await?;
-        stream.write_all(request.as_bytes()).await?;
-        stream.read_u32().await?;
-        let mut answer = vec![0; stream.read_u32().await?.try_into()?];
-        stream.read_exact(&mut answer).await?;
-        let answer: Value = serde_json::from_slice(&answer)?;
-        ensure!(answer["code"] == 0, "{master} rejected the role {role}: {answer}");
-        Ok(())
-    };
-    timeout(QUERY_TIMEOUT, exchange).await.with_context(|| format!("{master} did not answer"))?
+    let answer = timeout(QUERY_TIMEOUT, set_broker_option(master, "brokerRole", role)).await;
+    answer
+        .with_context(|| format!("{master} did not answer"))?
+        .with_context(|| format!("cannot give {master} the role {role}"))
 }

@@ -135,7 +135,7 @@ async fn channel_closed_by_the_server_fails_its_window_and_spares_the_connection
             (_, verdict) => panic!("{verdict:?}"),
         }
     }
-    assert_eq!(peer.expect(1, 20, 41).await, []);
+    assert_eq!(peer.expect(1, 20, 41).await, b"");
     assert!(is_unavailable(&soon("a verdict", publisher.publish(message("after"), far())).await));
     assert_eq!(publisher.closed().await.code(), Some(404));
     let second = peer.publisher(&connection).await;
@@ -182,7 +182,7 @@ async fn connection_closed_by_the_server_says_why() {
         let reason = soon("the end", watcher).await.unwrap();
         assert_eq!((reason.code, reason.by), (320, ClosedBy::Server));
     }
-    assert_eq!(peer.expect(0, 10, 51).await, []);
+    assert_eq!(peer.expect(0, 10, 51).await, b"");
     assert!(!connection.is_open());
 }
 

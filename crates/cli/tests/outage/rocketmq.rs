@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use consign_conformance::proxy::Cut;
 use consign_rocketmq::{Message, Options, Producer, Readiness, Resolution};
+use consign_testkit::rocketmq::set_broker_option;
 use tokio::time::{Instant, timeout};
 use toml::Table;
 
@@ -250,6 +251,10 @@ async fn a_check_back_commits_a_transaction_whose_end_reached_another_proxy() {
     let topic = format!("{}-points-transaction", deployment.name);
     let other: Options = other.parse().unwrap();
     let other = format!("{}:{}", other.addresses[0].host, other.addresses[0].port).parse().unwrap();
+    let broker = deployment.rocketmq_admin().masters().await.unwrap().remove(0).address;
+    let check_back_after = async |delay: Duration| {
+        set_broker_option(&broker, "transactionTimeOut", &delay.as_millis().to_string()).await.unwrap();
+    };
 
     for (id, resolution) in [("dropped", Resolution::Rollback), ("kept", Resolution::Commit)] {
         let (balancer, through) = proxied(&environment("CONSIGN_TEST_ROCKETMQ_URL")).await;
@@ -263,6 +268,10 @@ async fn a_check_back_commits_a_transaction_whose_end_reached_another_proxy() {
             waited.await.expect("a proxy accepts the producer").unwrap();
         };
         connected().await;
+
+        // An early check-back would make the transaction known to the other proxy, which would then accept its end
+        // (`AbstractProxyRelayService` in apache/rocketmq).
+        check_back_after(Duration::from_hours(1)).await;
         let message =
             Message { topic: topic.clone(), message_id: id.into(), body: "{}".into(), ..Message::default() };
         let half = producer.send_half(message, Instant::now() + ANSWER).await.unwrap();
@@ -273,7 +282,10 @@ async fn a_check_back_commits_a_transaction_whose_end_reached_another_proxy() {
         let moved = async || balancer.connections() > connections;
         deployment.eventually(DEADLINE, "the producer is routed to the other proxy", moved).await;
         connected().await;
-        let refused = producer.end(half, resolution, Instant::now() + ANSWER).await.unwrap_err();
+        let ended = producer.end(half, resolution, Instant::now() + ANSWER).await;
+        check_back_after(Duration::from_secs(1)).await;
+        let refused = ended.unwrap_err();
+
         let orphans = producer.orphans();
         loop {
             let question =

@@ -1,8 +1,7 @@
 //! A sender for the remoting protocol that shares no code with the client.
 
-use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use consign_testkit::rocketmq::request;
+use serde_json::json;
 
 const SEND_MESSAGE: u32 = 10;
 /// The flag of a half message.
@@ -29,19 +28,5 @@ async fn sent(broker: &str, topic: &str, properties: &str, flags: u32, body: &[u
     let header = json!({
         "code": SEND_MESSAGE, "language": "OTHER", "version": 473, "opaque": 7, "flag": 0, "extFields": fields,
     });
-    let answer = round_trip(broker, &header, body).await;
-    assert_eq!(answer["code"], 0, "{answer}");
-}
-
-async fn round_trip(address: &str, header: &Value, body: &[u8]) -> Value {
-    let header = serde_json::to_vec(header).unwrap();
-    let mut stream = TcpStream::connect(address).await.unwrap();
-    stream.write_u32(u32::try_from(4 + header.len() + body.len()).unwrap()).await.unwrap();
-    stream.write_u32(u32::try_from(header.len()).unwrap()).await.unwrap();
-    stream.write_all(&header).await.unwrap();
-    stream.write_all(body).await.unwrap();
-    let _length = stream.read_u32().await.unwrap();
-    let mut answer = vec![0; usize::try_from(stream.read_u32().await.unwrap()).unwrap()];
-    stream.read_exact(&mut answer).await.unwrap();
-    serde_json::from_slice(&answer).unwrap()
+    request(broker, &header, body).await.unwrap();
 }
