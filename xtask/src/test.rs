@@ -319,13 +319,15 @@ fn run_tests(
     servers: &Servers,
     record: &(impl Fn(&Finished) + Sync),
 ) -> Result<Vec<Finished>> {
+    let mut early_jobs = Vec::new();
     let mut shared_jobs = Vec::new();
     let mut outage_jobs = Vec::new();
     let suite_timeout = if options.full { FULL_SUITE_TIMEOUT } else { SUITE_TIMEOUT };
     for suite in pytest::selected(options) {
         let mut command = suite.on_servers()?;
         command.envs(&servers.variables);
-        shared_jobs.push(Job::new(suite.step.name(), "pytest", command, suite_timeout));
+        let jobs = if suite.runs_first() { &mut early_jobs } else { &mut shared_jobs };
+        jobs.push(Job::new(suite.step.name(), "pytest", command, suite_timeout));
     }
     for test in tests {
         let mut command = test.binary.command();
@@ -335,6 +337,9 @@ fn run_tests(
         jobs.push(Job::new(&test.binary.name, &test.label(), command, TEST_TIMEOUT));
     }
     let logs = runner::empty_log_folder(site.folder.join("tests"))?;
+    let parallel = options.jobs.unwrap_or(PARALLEL_TESTS);
+    let mut finished = runner::run(early_jobs, parallel, &logs, record);
+
     thread::scope(|scope| {
         // The outage tests run one at a time, on a second set of servers.
         let outages = scope.spawn(|| {
@@ -347,7 +352,7 @@ fn run_tests(
             }
             finished
         });
-        let mut finished = runner::run(shared_jobs, options.jobs.unwrap_or(PARALLEL_TESTS), &logs, record);
+        finished.extend(runner::run(shared_jobs, parallel, &logs, record));
         finished.extend(outages.join().expect("the runner returns failures instead of panicking"));
         Ok(finished)
     })

@@ -49,6 +49,12 @@ impl Suite {
         super::succeeds(&mut self.command("not servers"))
     }
 
+    /// Returns whether the suite runs before all other tests. These suites start one JVM after another, and beside
+    /// the other tests on two cores, a Spring service needs over 90 seconds to start.
+    pub fn runs_first(self) -> bool {
+        matches!(self.step, Step::Examples | Step::Frameworks)
+    }
+
     pub fn services(self, is_full: bool) -> Vec<Service> {
         let mut services = vec![Service::Mysql, Service::Postgres, Service::Rabbitmq4];
         if self.step == Step::Frameworks {
