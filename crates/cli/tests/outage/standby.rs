@@ -13,7 +13,7 @@ use crate::harness::{Broker, Child, Database, Deployment, assert_contains};
 use crate::servers::ServerGuard;
 
 const DESTINATION: &str = "[destination.main]\ntype = 'embedded'\npath = 'q.db'\nqueue = [{ name = 'all', bindings = ['*'] }]\n\
-                           [[route]]\nevent_type = '*'\ndestination = 'main'\n[relay]\nlease_seconds = 20\n";
+                           [[route]]\nevent_type = '*'\ndestination = 'main'\n[relay]\nlease_seconds = 20\nbatch_rows = 1\n";
 
 /// Makes the server wait for a standby that does not exist, until it is dropped.
 struct AbsentStandby;
@@ -39,13 +39,18 @@ fn set_standby_names(names: &str) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn an_absent_standby_is_reported_and_uses_up_no_connections() {
+    const EVENTS: i64 = 10;
     let _servers = ServerGuard::acquire(&["postgres"]).await;
     let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
     deployment.write_config(&format!("[store]\nurl = '{}'\n{DESTINATION}", deployment.store_url()));
     set_up(&deployment.config);
-    deployment
-        .run("INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('e-1', 'Paid', '{}')")
-        .await;
+    // The relay may have spare connections, and needs a new one only after a claim has timed out on each of them.
+    // A claim that finds no row does not wait for the standby, so there is a row for each claim.
+    let insert = format!(
+        "INSERT INTO outbox_event (event_id, event_type, payload) \
+         SELECT 'e-' || n, 'Paid', '{{}}' FROM generate_series(1, {EVENTS}) AS n"
+    );
+    deployment.run(&insert).await;
     deployment.run(&format!("ALTER DATABASE {} SET synchronous_commit = on", deployment.name)).await;
     let doctor = || run_command(&["doctor"], &deployment.config).stdout;
     let standby = AbsentStandby::require();
@@ -56,7 +61,7 @@ async fn an_absent_standby_is_reported_and_uses_up_no_connections() {
     relay.until_logged(DEADLINE, "opens no further connections").await;
     assert_contains(&doctor(), &["[server-standby]"]);
     drop(standby);
-    deployment.until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    deployment.until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", EVENTS).await;
     assert!(!doctor().contains("[server-standby]"));
 }
 
