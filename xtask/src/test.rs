@@ -45,8 +45,9 @@ use summary::Summary;
 const TEST_TIMEOUT: Duration = Duration::from_mins(10);
 /// The timeout of each pytest suite, and that of the torture.
 const SUITE_TIMEOUT: Duration = Duration::from_mins(30);
-/// With `--full`, the suites have more variants, and share the machine with more tests.
-const FULL_SUITE_TIMEOUT: Duration = Duration::from_hours(1);
+/// With `--full`, the suites have more variants, and share the machine with more tests. On two cores, that of the clients
+/// can then need more than an hour.
+const FULL_SUITE_TIMEOUT: Duration = Duration::from_hours(2);
 /// The number of tests that use the shared servers at once. Most of them wait for leases, locks or servers.
 const PARALLEL_TESTS: usize = 6;
 /// The seed is fixed, so that every run injects the same faults.
