@@ -320,6 +320,7 @@ fn run_tests(
     servers: &Servers,
     record: &(impl Fn(&Finished) + Sync),
 ) -> Result<Vec<Finished>> {
+    let mut solo_jobs = Vec::new();
     let mut early_jobs = Vec::new();
     let mut shared_jobs = Vec::new();
     let mut outage_jobs = Vec::new();
@@ -334,12 +335,20 @@ fn run_tests(
         let mut command = test.binary.command();
         command.args(["--include-ignored", "--nocapture", "--exact", &test.name]);
         servers.configure(&mut command, site, test);
-        let jobs = if test.breaks_servers() { &mut outage_jobs } else { &mut shared_jobs };
+        let jobs = if test.breaks_servers() {
+            &mut outage_jobs
+        } else if test.runs_alone() {
+            &mut solo_jobs
+        } else {
+            &mut shared_jobs
+        };
         jobs.push(Job::new(&test.binary.name, &test.label(), command, TEST_TIMEOUT));
     }
+
     let logs = runner::empty_log_folder(site.folder.join("tests"))?;
     let parallel = options.jobs.unwrap_or(PARALLEL_TESTS);
-    let mut finished = runner::run(early_jobs, parallel, &logs, record);
+    let mut finished = runner::run(solo_jobs, 1, &logs, record);
+    finished.extend(runner::run(early_jobs, parallel, &logs, record));
 
     thread::scope(|scope| {
         // The outage tests run one at a time, on a second set of servers.

@@ -73,6 +73,11 @@ impl Test<'_> {
         self.binary.name == OUTAGE_TESTS
     }
 
+    /// Returns whether the test keeps all cores busy, so that it would miss its deadlines beside other tests.
+    pub fn runs_alone(&self) -> bool {
+        self.needs.mentions("an idle machine")
+    }
+
     /// Returns the servers that must be up before the test starts.
     pub fn shared_services(&self) -> Vec<Service> {
         if self.breaks_servers() {

@@ -11,19 +11,10 @@ use crate::harness::command::run_json;
 use crate::harness::{Child, Deployment};
 
 const DEADLINE: Duration = Duration::from_mins(1);
-const SENT_ROWS: &str = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
-
-/// Waits until at least `rows` rows are SENT. The deadline applies to each thousand, so that it detects a stall, but does
-/// not require a rate from servers that other tests are using too.
-async fn until_backlog_sent(deployment: &Deployment, rows: u32) {
-    for thousands in 1..=rows.div_ceil(1000) {
-        deployment.until_at_least(DEADLINE, SENT_ROWS, rows.min(thousands * 1000)).await;
-    }
-}
 
 /// dotnetcore/CAP#1257: several relays that start together share the rows and send each one once.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL, RabbitMQ and an idle machine"]
 async fn three_relays_send_each_row_of_a_backlog_once() {
     let rows: u32 = if is_full_run() { 20_000 } else { 5_000 };
     let deployment = Deployment::migrated().await;
@@ -32,7 +23,7 @@ async fn three_relays_send_each_row_of_a_backlog_once() {
 
     let relays = [(); 3].map(|()| Child::start("relay", &config, &[]));
 
-    until_backlog_sent(&deployment, rows).await;
+    deployment.until_sent(2 * DEADLINE, rows).await;
     assert_eq!(
         deployment.number("SELECT COUNT(*) FROM outbox_event WHERE attempts = 1").await,
         i64::from(rows)
@@ -196,21 +187,21 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ (--full)"]
+#[ignore = "needs MySQL, RabbitMQ and an idle machine (--full)"]
 async fn a_large_backlog_needs_less_than_11_mebibytes_of_heap() {
     // This is as many rows as a relay holds before its batches grow.
     assert_heap_limit(Some(1000), Verification::Off, 11 * 1024).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ (--full)"]
+#[ignore = "needs MySQL, RabbitMQ and an idle machine (--full)"]
 async fn growing_batches_add_less_than_two_kibibytes_of_heap_for_each_held_row() {
     // By default, a relay holds up to 8,000 rows. Each takes its payload, and about as much again.
     assert_heap_limit(None, Verification::Off, 15 * 1024 + 2 * (8000 - 1000)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ (--full)"]
+#[ignore = "needs MySQL, RabbitMQ and an idle machine (--full)"]
 async fn the_verification_adds_less_than_two_kibibytes_of_heap_for_each_cached_row() {
     // A round caches four pages of 500 rows while it reads a fifth.
     assert_heap_limit(Some(1000), Verification::EverySecond, 11 * 1024 + 2 * 5 * 500).await;
@@ -228,7 +219,7 @@ async fn assert_heap_limit(held_rows: Option<u32>, verification: Verification, l
     /// The query below generates every five-digit number.
     const ROWS: u32 = 100_000;
     const PAYLOAD_BYTES: u32 = 800;
-    const SENT: u32 = 20_000;
+    const SENT: i64 = 20_000;
     assert!(
         u64::from(ROWS * PAYLOAD_BYTES) > 2 * limit_kib * 1024,
         "the backlog must be much larger than the memory limit"
@@ -257,10 +248,11 @@ async fn assert_heap_limit(held_rows: Option<u32>, verification: Verification, l
     // By default, the allocator keeps freed memory for a second, and its amount depends on the machine's load.
     let mut relay = Child::start("relay", &config, &[("MIMALLOC_PURGE_DELAY", "0")]);
 
+    let sent = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
     // Each round stores a new version.
     let version = "SELECT holder FROM consign_process WHERE subject LIKE 'verification %award'";
     let work = async {
-        until_backlog_sent(&deployment, SENT).await;
+        deployment.until_at_least(2 * DEADLINE, sent, SENT).await;
         for _ in 0..rounds {
             let before = deployment.lines(version).await;
             let has_changed = async || deployment.lines(version).await != before;
@@ -269,7 +261,7 @@ async fn assert_heap_limit(held_rows: Option<u32>, verification: Verification, l
     };
     let peak = relay.peak_heap_kib(work).await;
 
-    println!("{} of {ROWS} rows sent, {peak} KiB at most", deployment.number(SENT_ROWS).await);
+    println!("{} of {ROWS} rows sent, {peak} KiB at most", deployment.number(sent).await);
     assert!(peak < limit_kib, "the relay used {peak} KiB");
     relay.drain(DEADLINE).await;
     let sent = deployment.count_status("SENT").await;
