@@ -45,7 +45,8 @@ async fn an_absent_standby_is_reported_and_uses_up_no_connections() {
     deployment.write_config(&format!("[store]\nurl = '{}'\n{DESTINATION}", deployment.store_url()));
     set_up(&deployment.config);
     // The relay may have spare connections, and needs a new one only after a claim has timed out on each of them.
-    // A claim that finds no row does not wait for the standby, so there is a row for each claim.
+    // A claim that finds no row does not wait for the standby. Each claim takes one row (`batch_rows = 1`), so
+    // the events last for all of those connections.
     let insert = format!(
         "INSERT INTO outbox_event (event_id, event_type, payload) \
          SELECT 'e-' || n, 'Paid', '{{}}' FROM generate_series(1, {EVENTS}) AS n"
