@@ -174,10 +174,10 @@ impl Load {
 
     /// Commits further events in one transaction, so that they appear as a backlog. Returns their numbers.
     pub async fn write_at_once(&self, events: u64, random: &mut Random) -> Range<u64> {
-        self.write_transaction(None, events, random).await
+        self.write_transaction(self.shared.pick_tenant(random), events, random).await
     }
 
-    /// Like [`Self::write_at_once`], in the table of a tenant.
+    /// Like [`Self::write_at_once`], in the table of this tenant.
     pub async fn write_to_tenant(&self, tenant: Tenant, events: u64, random: &mut Random) -> Range<u64> {
         self.write_transaction(Some(tenant), events, random).await
     }
@@ -254,6 +254,11 @@ impl Shared {
         self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns a random tenant in tenants mode, and `None` in the other modes.
+    fn pick_tenant(&self, random: &mut Random) -> Option<Tenant> {
+        (self.mode == Mode::Tenants).then(|| random.pick(&self.tenants()))
+    }
+
     async fn write(self: Arc<Self>, writer: u64, mut random: Random) {
         loop {
             let mut events = 0;
@@ -266,8 +271,7 @@ impl Shared {
                 permit.forget();
                 events += 1;
             }
-            let tenant = (self.mode == Mode::Tenants).then(|| random.pick(&self.tenants()));
-            let target = Target { writer, tenant };
+            let target = Target { writer, tenant: self.pick_tenant(&mut random) };
             let has_source_table = self.mode.has_source_table();
             if random.below(if has_source_table { LATE_ONE_IN } else { ROLLED_BACK_ONE_IN }) == 0 {
                 let numbers = self.numbers(events);

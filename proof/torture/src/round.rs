@@ -49,7 +49,7 @@ pub struct Report {
     pub kills: u64,
     /// Number of injections per fault.
     pub faults: BTreeMap<&'static str, u64>,
-    /// Per fault, the longest time from its end until all events were sent and applied.
+    /// Per fault, the longest time from its end until a new event and all earlier ones were sent and applied.
     pub recovery_seconds: BTreeMap<&'static str, f64>,
     /// Exit statuses of processes that exited unexpectedly. Each one fails the round.
     pub exits: Vec<String>,
@@ -145,7 +145,7 @@ async fn inject_faults(stage: &mut Stage, plan: &Plan) -> Result<Injected> {
         *injected.entry(entry.name).or_default() += 1;
         eprint!("torture: {}/{total} {} lasted {lasted:.1} s", index + 1, entry.name);
         if (index + 1) % plan.together == 0 {
-            let seconds = stage.recovered().await.with_context(|| format!("after {}", entry.name))?;
+            let seconds = stage.time_recovery().await.with_context(|| format!("after {}", entry.name))?;
             let longest = recovery.entry(entry.name).or_insert(seconds);
             *longest = longest.max(seconds);
             eprint!(", recovered in {seconds:.1} s");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use consign_testkit::process::{isolated, output};
 use consign_testkit::proxy::Proxy;
 use consign_testkit::random::{Random, unique_suffix};
@@ -249,8 +249,8 @@ impl Stage {
         })
     }
 
-    /// Waits until every event committed so far is sent and applied. Returns the seconds that this took.
-    pub async fn recovered(&mut self) -> Result<f64> {
+    /// Waits until every event committed so far is sent and applied.
+    pub async fn recovered(&mut self) -> Result<()> {
         let started = Instant::now();
         let end = self.load.next_number();
         let query = self
@@ -264,7 +264,7 @@ impl Stage {
             let unfinished = timeout(QUERY_TIMEOUT, self.database.column(&query)).await;
             if unfinished.as_ref().is_ok_and(|rows| rows.as_ref().is_ok_and(Vec::is_empty)) {
                 self.finished = end;
-                return Ok(started.elapsed().as_secs_f64());
+                return Ok(());
             }
             if started.elapsed() > RECOVERY_LIMIT {
                 bail!("some events were still not sent and applied {RECOVERY_LIMIT:?} after the fault ended");
@@ -275,6 +275,22 @@ impl Stage {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Writes one event, and returns the seconds until that event and all earlier ones are sent and applied. Without
+    /// the new event, a fault that left no backlog would seem to be over while the relays are still unable to publish.
+    pub async fn time_recovery(&mut self) -> Result<f64> {
+        let started = Instant::now();
+        let recovery = async {
+            self.load.write_at_once(1, &mut self.random).await;
+            self.recovered().await
+        };
+        timeout(RECOVERY_LIMIT, recovery).await.with_context(|| {
+            format!(
+                "some events were not committed, sent and applied {RECOVERY_LIMIT:?} after the fault ended"
+            )
+        })??;
+        Ok(started.elapsed().as_secs_f64())
     }
 
     /// Waits until the broker has persisted the queue declarations. If RabbitMQ 4.0.5 is killed within a second of

@@ -25,6 +25,8 @@ const REPLAYED: u64 = 10;
 const STORM_KILLS: u64 = 60;
 /// Maximum pause between the kills of a storm, in milliseconds.
 const STORM_PAUSE_MAX: u64 = 400;
+/// The pause between the events that the producers write during a storm.
+const STORM_EVENT_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Picks the leader if the role is relay and there is one, or else a random process of the role.
 async fn victim(stage: &mut Stage, role: Role) -> usize {
@@ -44,6 +46,9 @@ pub async fn kill(stage: &mut Stage, role: Role) -> Result<()> {
 }
 
 pub async fn storm(stage: &mut Stage) -> Result<()> {
+    // A storm outlasts its share of the round's events, so its later kills would hit idle processes.
+    let _writing = stage.load.grant_steadily(STORM_EVENT_INTERVAL);
+
     for _ in 0..STORM_KILLS {
         let role = if stage.random.below(2) == 0 { Role::Relay } else { Role::Consumer };
         kill(stage, role).await?;
