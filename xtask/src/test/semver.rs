@@ -13,7 +13,7 @@ use super::{features, succeeds};
 use crate::workspace;
 
 /// The commit of the last release. Programs that compile against it must still compile.
-pub const BASELINE: &str = "ef958a61a6f39f01ba7100ffaadfd25acad152f4";
+pub const BASELINE: &str = "7f712502081f8681353ae770e66712855bfb9f16";
 /// The flags with which the tool itself runs rustdoc.
 const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow";
 

@@ -2,7 +2,7 @@
 //!
 //! From format 3 on, `cargo xtask dump` writes a folder for each format. [`dump`] loads it, and [`in_flight`] has the
 //! tests. From format 5 on, it has a subfolder for each of the relay's other [`modes`]. Formats 1 and 2 have other events,
-//! and tests of their own. [`since6`] and [`since7`] test the states that those formats have added.
+//! and tests of their own. [`since6`], [`since7`] and [`since8`] test the states that those formats have added.
 
 mod dump;
 mod format1;
@@ -11,6 +11,7 @@ mod in_flight;
 mod modes;
 mod since6;
 mod since7;
+mod since8;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -81,23 +82,42 @@ macro_rules! since6 {
     };
 }
 
+/// Declares the tests of [`since7`] for a format.
+macro_rules! since7 {
+    ($module:ident = $format:literal) => {
+        mod $module {
+            mod exclusive {
+                on_servers!($format, Some("exclusive"), since7: pushes_with_the_waiting_mark_are_woken_before_they_are_due);
+            }
+
+            mod ordered {
+                on_servers!($format, Some("ordered"), since7: pushes_with_the_waiting_mark_are_woken_before_they_are_due);
+            }
+        }
+    };
+}
+
 formats!(
     format3 = 3 [],
     format4 = 4 [],
     format5 = 5 [ordered, exclusive],
     format6 = 6 [ordered, exclusive],
-    format7 = 7 [ordered, exclusive]
+    format7 = 7 [ordered, exclusive],
+    format8 = 8 [ordered, exclusive]
 );
 
 since6!(format6_since6 = 6);
 since6!(format7_since6 = 7);
+since6!(format8_since6 = 8);
 
-mod format7_exclusive {
-    on_servers!(7, Some("exclusive"), since7: pushes_with_the_waiting_mark_are_woken_before_they_are_due);
-}
+since7!(format7_since7 = 7);
+since7!(format8_since7 = 8);
 
-mod format7_ordered {
-    on_servers!(7, Some("ordered"), since7: pushes_with_the_waiting_mark_are_woken_before_they_are_due);
+mod format8_since8 {
+    on_servers!(8, Some("ordered"), since8:
+        rows_that_wait_for_a_route_are_woken_before_they_are_due
+        a_replay_notices_that_an_outbox_was_renamed_after_the_upgrade
+    );
 }
 
 #[test]
