@@ -44,7 +44,8 @@ jobs:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: cargo run --locked -- demo
-      - run: cargo test --locked
+      - run: cargo test --locked --no-fail-fast
+        if: ${{ !cancelled() }}
 
   # The tests do not run on Windows.
   windows:

@@ -73,10 +73,12 @@ async fn row_content_cannot_inject_log_lines_or_terminal_escapes() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_world_readable_password_is_reported_until_the_file_mode_is_fixed() {
     let deployment = Deployment::migrated().await;
-    let file = deployment.folder.path().join("password");
+    // `TMPDIR` may be private, as it is on macOS.
+    let folder = tempfile::tempdir_in("/tmp").unwrap();
+    let file = folder.path().join("password");
     write(&file, "word").unwrap();
     set_permissions(&file, Permissions::from_mode(0o644)).unwrap();
-    set_permissions(deployment.folder.path(), Permissions::from_mode(0o755)).unwrap();
+    set_permissions(folder.path(), Permissions::from_mode(0o755)).unwrap();
     let password = format!("{:?}", path_text(&file));
     let config = deployment.config_builder().set("store.password_file", &password).write("consign.toml");
 

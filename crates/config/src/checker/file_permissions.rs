@@ -46,7 +46,8 @@ mod tests {
 
     #[test]
     fn a_file_is_open_when_others_can_read_it_and_reach_it() {
-        let folder = tempfile::tempdir().unwrap();
+        // `TMPDIR` may be private, as it is on macOS.
+        let folder = tempfile::tempdir_in("/tmp").unwrap();
         let file = folder.path().join("secret");
         write(&file, "word").unwrap();
         let open = |of_file, of_folder| {
