@@ -17,7 +17,7 @@ mod rules;
 mod signing;
 #[cfg(test)]
 mod tests;
-mod url;
+pub(crate) mod url;
 #[cfg(test)]
 mod wire_tests;
 

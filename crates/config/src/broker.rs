@@ -30,6 +30,7 @@ pub mod kafka {
 }
 pub mod rabbitmq;
 pub mod rocketmq;
+pub(crate) mod route_target;
 #[cfg(feature = "aws")]
 pub mod sns;
 #[cfg(not(feature = "aws"))]
@@ -46,6 +47,7 @@ pub mod sqs {
 pub use inspection::{Counter, QueueDepth, QueueInfo};
 pub use interface::{At, BrokerConfig, Destinations, NeededSetting, Reach, Reader, Reads, Target, Work};
 pub(crate) use internals::BrokerInternals;
+use route_target::RouteTarget;
 
 /// Declares the destination types, and generates `DestinationConfig`, `RawBroker` and `TYPES` from them.
 /// Each entry has the value of `type`, the variant with its config, the module, and what its consumers read.

@@ -19,6 +19,7 @@ use consign_core::event::Event;
 use consign_core::route::Route;
 use consign_rocketmq::admin::Admin;
 
+pub use crate::broker::route_target::{RouteTarget, route_targets};
 use crate::broker::{At, DestinationConfig};
 use crate::checker::Owner;
 pub use crate::connection::database::Location;

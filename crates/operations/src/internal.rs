@@ -32,6 +32,8 @@ pub use crate::reconcile::continuous::problem::{VerificationProblem, Verificatio
 pub use crate::reconcile::continuous::report::{VerificationReport, VerificationResult};
 pub use crate::reconcile::outcome::{Unverified, is_overdue};
 pub use crate::reconcile::repair::review::{Hold, Risk, review_repairs};
+pub use crate::relayed_tables::{RelayRecorder, RelayedTable, qualify_tables};
+pub use crate::schema_layout::{GUIDES_SCHEMA, unmoved_tables_note, unread_outbox_findings};
 pub use crate::status::{OutboxesStatus, ServiceStatus, Status};
 pub use crate::trace::readable::make_readable;
 use crate::trace::report::{Gap, Reason};

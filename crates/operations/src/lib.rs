@@ -9,6 +9,7 @@
 //! - Consumers: [`push`] counts pushed messages, and [`external`] reads their queues and dead-letter queues.
 //!   `changes` notices a renamed consumer, a changed key, and a route that takes events from a queue.
 //!   `derived_ids` matches the records that have RocketMQ's message id.
+//! - Setup: `relayed_tables` records where each outbox's events go, and `schema_layout` finds an outbox that no relay reads.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, `when` parses
 //!   times, `readiness` defines the lines of `/readyz`, and [`output`] prints.
 
@@ -34,7 +35,9 @@ mod push_replay;
 pub mod reach;
 mod readiness;
 pub mod reconcile;
+mod relayed_tables;
 pub mod retry;
+mod schema_layout;
 mod status;
 pub mod stuck;
 pub mod trace;

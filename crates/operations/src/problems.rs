@@ -6,6 +6,7 @@
 
 use std::cmp::Reverse;
 use std::fmt;
+use std::time::Duration;
 
 use consign_config::Config;
 use consign_config::parts::Store;
@@ -25,6 +26,8 @@ use causes::Symptom;
 
 /// Text and pages show at most this many problems.
 pub const PROBLEMS_SHOWN: usize = 20;
+/// The age from which an event is late, as in the alert `EventsLate`.
+pub(crate) const LATE: Duration = Duration::from_mins(1);
 const LOOKUP_FAILED: &str = "lookup-failed";
 
 /// An entry of `runtime_problems` in `consign status --json`, so its field names are API.

@@ -31,6 +31,7 @@ use crate::pause::{self, Pause};
 use crate::problems::processes::reported;
 use crate::problems::waiting::skip_advice;
 use crate::problems::{Assessment, RuntimeProblem};
+use crate::schema_layout::unread_outbox_findings;
 
 pub(crate) mod checks;
 mod consumers;
@@ -207,6 +208,12 @@ async fn read_service(
         let cutoffs = notes.unless_failed("the cut-offs of marker purges", cutoffs);
         notes.problems.extend(cutoffs.iter().cloned().map(RuntimeProblem::from));
         problems.extend(cutoffs);
+    }
+
+    // This lookup is supplementary, because it reads tables that the config does not name.
+    match Box::pin(unread_outbox_findings(config, store)).await {
+        Ok(unread) => notes.problems.extend(unread.into_iter().map(RuntimeProblem::from)),
+        Err(error) => notes.raise_failed_lookup(format!("the search for unread outboxes failed: {error:#}")),
     }
 
     let pauses = pauses.into_iter().map(|pause| pause_row(config, pause, notes)).collect();

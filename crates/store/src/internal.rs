@@ -18,7 +18,7 @@ pub use crate::inbox::unfilled::unfilled_column_findings;
 pub use crate::inbox::{inbox_status, probe_markers};
 pub use crate::operators::audit::{audit_subject, note_all};
 pub use crate::operators::clock::{check_clocks, database_time};
-pub use crate::operators::entry::{EntrySubject, VersionedEntry};
+pub use crate::operators::entry::{EntrySubject, VersionedEntry, read_entry_of_all_schemas};
 pub use crate::operators::local_time::{LocalTimes, local_time};
 pub use crate::operators::lookup::{FoundKey, KeyLookup};
 pub use crate::operators::source::contradictions::{
@@ -37,6 +37,7 @@ pub use crate::outbox::maintenance::retention::{Expired, PurgePage, run_purge_st
 pub use crate::outbox::order_index::{exclusive_order_finding, has_order_index};
 pub use crate::outbox::ordered::scheduled::{ScheduledBlocker, find_scheduled_blockers};
 pub use crate::outbox::push::select_stored_pushes;
+pub use crate::outbox::queries::relays::{RelayActivity, announce_relay, relay_activity};
 pub use crate::outbox::queries::sent_index::{SentIndex, SentRow};
 pub use crate::outbox::queries::status::{Totals, find_unreadable_rows, needs_correction, unsent_status};
 pub use crate::outbox::relay::idle::{WatchedTable, quiet_since, record_activity, watch_idle_tables};
@@ -51,3 +52,4 @@ pub use crate::outbox::source::trace::has_ignored_row;
 pub use crate::outbox::source::{foreign_marks, take_marking_failure, waiting_rows};
 pub use crate::schema::with_exact_payload;
 pub use crate::table::introspection::catalog::check_not_hidden;
+pub use crate::table::search_path::{SchemaTable, SchemaTables};

@@ -19,7 +19,7 @@ pub mod history;
 pub(crate) mod local_time;
 pub(crate) mod lookup;
 pub mod pause;
-mod process;
+pub(crate) mod process;
 pub mod reconcile;
 pub mod record;
 pub mod replay;

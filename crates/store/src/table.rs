@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `mapping` | the table names, column names and statuses from the config |
 //! | `introspection`, `cache` | the columns and indexes that a table really has |
+//! | `search_path` | the schemas that have a table of a given name |
 //! | `ids`, `headers`, `pushed_payload` | how those parts of an event are stored |
 //! | `append`, `diagnostic` | fitting new events and error texts to their columns |
 //! | `survey`, `new_index` | the queries of `consign init`, and suggested indexes |
@@ -17,4 +18,5 @@ pub mod introspection;
 pub mod mapping;
 pub(crate) mod new_index;
 pub(crate) mod pushed_payload;
+pub(crate) mod search_path;
 mod survey;

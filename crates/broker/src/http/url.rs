@@ -1,6 +1,7 @@
 //! The URL template of an HTTP destination. An event can fill in the path and the query, but never the host.
 
 use std::fmt;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::str::FromStr;
 
 use consign_core::event::Event;
@@ -118,6 +119,13 @@ impl Url {
             .parse()
             .map_err(|_| "the URL is too long with the event's values filled in: shorten them".into())
     }
+}
+
+/// Returns a number by which the path and the query can be compared. It is too short to reveal a secret in them.
+pub fn path_digest(url: &Url) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    url.parts.join("\n").hash(&mut hasher);
+    hasher.finish() & 0xffff_ffff
 }
 
 impl fmt::Display for Url {

@@ -11,7 +11,9 @@ use consign_config::internal::{MigrationPlan, load_for_databases, open_store_for
 use consign_config::{Config, ConfigArguments, parts};
 use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
-use consign_operations::internal::{StoredPauses, unfilled_marker_columns};
+use consign_operations::internal::{
+    StoredPauses, unfilled_marker_columns, unmoved_tables_note, unread_outbox_findings,
+};
 use consign_operations::output::{self, Exit, Progress};
 use consign_store::{Migration, Rebuilds};
 
@@ -64,7 +66,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let store = open_store_for_outboxes(&config).await?;
     let mut plan = MigrationPlan::read(&store, &config).await?;
     let mut failures = plan.take_failures();
-    let migrations = plan.migrations();
+    let mut migrations = plan.migrations();
+    let unmoved = unless_reported(unmoved_tables_note(&config, &store).await.map_err(Into::into), &failures)?;
+    let has_unmoved_tables = unmoved.is_some();
+    if let Some(home) = migrations.get_mut(&None) {
+        home.notes.extend(unmoved);
+    }
     // Find the NOT NULL columns of the marker table that a consumer does not fill. A migration never changes a
     // column of the application, so the user has to run these fixes.
     let unfilled = unless_reported(unfilled_marker_columns(&config, &store).await, &failures)?;
@@ -74,7 +81,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         for (shard, migration) in &migrations {
             print(shard.as_deref(), migration)?;
         }
-        for finding in &unfilled {
+        for finding in unfilled.iter().chain(&find_unread_outboxes(&config, &store).await) {
             output::print(format!(
                 "-- Warning: {}: {}. Fix: {}\n",
                 finding.subject, finding.text, finding.fix
@@ -106,11 +113,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     failures.extend(pauses.copy_to_new_databases().await);
 
     // Do not say that everything is in place if a problem remains.
-    if !statements.is_empty() || unfilled.is_empty() && failures.is_empty() {
+    let remaining = [unfilled, find_unread_outboxes(&config, &store).await].concat();
+    if !statements.is_empty() || remaining.is_empty() && failures.is_empty() && !has_unmoved_tables {
         report(&statements);
     }
     for finding in
-        unfilled.into_iter().chain(unless_reported(store.grant_findings(&config).await, &failures)?)
+        remaining.into_iter().chain(unless_reported(store.grant_findings(&config).await, &failures)?)
     {
         eprint!("{}", doctor::lines(&finding));
     }
@@ -118,11 +126,16 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 }
 
 /// Ignores the error of a further check if the migration has one of its own.
-fn unless_reported(
-    found: anyhow::Result<Vec<Finding>>,
-    failures: &[anyhow::Error],
-) -> anyhow::Result<Vec<Finding>> {
+fn unless_reported<T: Default>(found: anyhow::Result<T>, failures: &[anyhow::Error]) -> anyhow::Result<T> {
     if failures.is_empty() { found } else { Ok(found.unwrap_or_default()) }
+}
+
+/// The search reads tables that may belong to other services, so its failure does not fail a migration.
+async fn find_unread_outboxes(config: &Config, store: &parts::Store) -> Vec<Finding> {
+    unread_outbox_findings(config, store).await.unwrap_or_else(|error| {
+        output::print_note(format_args!("the search for unread outboxes failed: {error:#}"));
+        Vec::new()
+    })
 }
 
 /// Returns the exit code. With several outboxes, prints every failure. With one, the migration has stopped at its

@@ -5,12 +5,14 @@
 //!
 //! - `opening` waits for the databases, and checks their tables.
 //! - `changes` logs the config changes that endanger events.
+//! - `relay_record` stores where the outboxes' events go.
 //! - `relays` runs a relay for each outbox, and `shared_tasks` the tasks that serve several of them.
 //! - `transactions` answers RocketMQ's transaction checks.
 //! - `until_idle` repeats [`run_parts`] until no work is left.
 
 mod changes;
 mod opening;
+mod relay_record;
 mod relays;
 mod shared_tasks;
 mod transactions;
@@ -31,6 +33,7 @@ use consign::shutdown::{Shutdown, shutdown};
 use consign_core::finding::{Finding, Severity};
 use consign_store::Inbox;
 use consign_store::internal::content_findings;
+use futures_util::future::OptionFuture;
 use tokio::task::JoinSet;
 
 use crate::reload::{Reloads, reconfigure_dashboard, rotate_credentials};
@@ -44,6 +47,7 @@ use consign_operations::age;
 use consign_operations::internal::record_baselines;
 use consign_operations::output::Exit;
 use opening::OpenedStores;
+use relay_record::RelayRecord;
 use relays::Relays;
 
 #[derive(Debug, clap::Args)]
@@ -176,6 +180,8 @@ async fn run_parts(
         record_baselines(config, &store).await;
     }
 
+    let relay_record =
+        has_relays.then(|| RelayRecord::start(config, store.home.clone(), controls.reloads.clone()));
     Box::pin(changes::watch(config, &store, role, &controls, &mut monitoring)).await?;
     monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.reloads.clone()));
     if !has_relays {
@@ -215,7 +221,7 @@ async fn run_parts(
     if let Some(ended) = purging.join_next().await {
         ended.context("the background purge panicked")?;
     }
-    dashboard.leave().await;
+    tokio::join!(dashboard.leave(), OptionFuture::from(relay_record.map(RelayRecord::leave)));
     // This frees the dashboard's port, which a further round of `--until-idle` binds again.
     monitoring.shutdown().await;
     Ok(exit)

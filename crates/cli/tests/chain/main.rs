@@ -7,7 +7,7 @@
 //!   `signals`, `slow_servers`, `frozen_leader`, `connections`
 //! - Systemic failures: `route_circuit`, `consumer_circuit`
 //! - Existing systems and data: `init`, `source_rows`, `pollers`, `preview`, `interop`, `upgrade`, `migrate`, `languages`,
-//!   `old_servers`
+//!   `old_servers`, `unread_outbox`
 //! - Operator tools: `commands`, `operations`, `replaying`, `browser`, `metrics`, `telemetry`, `security`,
 //!   `rotation`, `lab`, `systemd`, `version`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
@@ -81,6 +81,7 @@ mod statement_checks;
 mod systemd;
 mod telemetry;
 mod tenants;
+mod unread_outbox;
 mod upgrade;
 mod version;
 mod web;

@@ -7,7 +7,7 @@ use consign_core::delivery::Message;
 use consign_core::event::Event;
 use consign_core::finding::Finding;
 
-use super::{At, Work};
+use super::{At, RouteTarget, Work};
 use crate::section::order::OrderPromise;
 use crate::topology::publish_path::TargetProbe;
 
@@ -18,6 +18,9 @@ pub(crate) trait BrokerInternals: Sync {
     /// Builds the message that the relay would publish with this route key, or says why it could not. Does not
     /// connect.
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String>;
+
+    /// Returns where a route with this key leads.
+    fn route_targets(&self, key: String) -> Vec<RouteTarget>;
 
     /// See [`crate::internal::delivery_delay`].
     fn delivery_delay(&self) -> Option<Duration> {

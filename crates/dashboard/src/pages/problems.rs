@@ -163,6 +163,7 @@ fn page_and_chinese_headline(code: &str) -> (&'static str, Option<&'static str>)
         "messages-parked" | "delivery-held" | "deliveries-held" => ("doctor", "等待重试的消息"),
         "group-records-lost" => ("doctor", "分区丢失了记录"),
         "queue-missing" => ("doctor", "队列不存在"),
+        "outbox-unread" => ("doctor", "没有 relay 读取的 outbox 表"),
         "server-read-only" => ("doctor", "数据库只读"),
         "lookup-failed" => ("doctor", "部分数据无法读取"),
         _ => return ("doctor", None),

@@ -3,8 +3,6 @@
 //! It does no I/O: it judges the facts of an [`OutboxesStatus`] for the list in [`crate::problems`]. In ordered
 //! mode, a *partition* is a share of the aggregates, which one relay holds at a time.
 
-use std::time::Duration;
-
 use consign::internal::shard_subject;
 use consign_config::{Config, OutboxConfig};
 use consign_core::internal::shell_option;
@@ -15,12 +13,9 @@ use consign_store::mapping::Identifier;
 
 use super::causes::Symptom;
 use super::waiting::{failure_symptom, trace_command};
-use super::{RuntimeProblem, Subject};
+use super::{LATE, RuntimeProblem, Subject};
 use crate::status::outboxes::{FailingRoute, OpenCalls, OrderRow, OutboxCounts};
 use crate::status::{OutboxesStatus, ServiceStatus};
-
-/// The age from which an event is late, as in the alert `EventsLate`.
-const LATE: Duration = Duration::from_mins(1);
 
 pub(super) fn list(
     config: &Config,

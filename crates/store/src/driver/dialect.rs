@@ -119,6 +119,8 @@ pub(crate) struct Definition {
     pub(crate) first_schema_version: u32,
     /// Whether the names of tables and columns are case-sensitive.
     pub(crate) exact_names: bool,
+    /// Whether a table name without a schema is looked up in several schemas.
+    pub(crate) has_search_path: bool,
     /// The length above which the database rejects or truncates a name.
     pub(crate) name_bytes_max: usize,
     /// Whether every index implicitly ends with the columns of the index named `PRIMARY`.

@@ -81,6 +81,7 @@ static DEFINITION: Definition = Definition {
     // Tables and migrations.
     first_schema_version: 1,
     exact_names: false,
+    has_search_path: false,
     name_bytes_max: 64,
     indexes_end_with_primary_key: true,
     // An AUTO_INCREMENT column is unique only with a unique index.

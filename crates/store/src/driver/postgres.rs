@@ -81,6 +81,7 @@ static DEFINITION: Definition = Definition {
     // Tables and migrations.
     first_schema_version: 3,
     exact_names: true,
+    has_search_path: true,
     name_bytes_max: 63,
     indexes_end_with_primary_key: false,
     numbered_is_unique: false,

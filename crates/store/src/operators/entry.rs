@@ -12,6 +12,7 @@ use futures_util::FutureExt;
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Insertion, Row, query};
 use crate::operators::audit;
+use crate::operators::process::find_in_all_schemas;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::outbox::relay::settling::{count, micros};
@@ -29,6 +30,38 @@ pub enum EntrySubject<'a> {
     Verification(&'a str),
     /// The names and keys of all consumers.
     Consumers,
+    /// The destinations to which relays publish each outbox.
+    Destinations,
+}
+
+impl EntrySubject<'_> {
+    fn name(self) -> String {
+        match self {
+            Self::Verification(consumer) => format!("verification {consumer}"),
+            Self::Consumers => "consumers".into(),
+            Self::Destinations => "destinations".into(),
+        }
+    }
+
+    fn retention(self) -> Duration {
+        let days = match self {
+            Self::Verification(_) => 7,
+            Self::Consumers | Self::Destinations => 30 * 365,
+        };
+        Duration::from_hours(days * 24)
+    }
+}
+
+/// Returns an entry's text from each schema that has the entry, with whether that schema has this session's tables.
+pub async fn read_entry_of_all_schemas(
+    database: &Database,
+    subject: EntrySubject<'_>,
+) -> Result<Vec<(String, bool)>, StoreError> {
+    let found = find_in_all_schemas(database, &subject.name()).await?;
+    Ok(found
+        .into_iter()
+        .map(|(facts, is_own)| (facts.trim_start_matches(PREFIX).to_owned(), is_own))
+        .collect())
 }
 
 /// An entry as it was read.
@@ -46,10 +79,8 @@ pub struct VersionedEntry {
 
 impl VersionedEntry {
     pub async fn read(database: &Database, subject: EntrySubject<'_>) -> Result<Self, StoreError> {
-        let (subject, retention_days) = match subject {
-            EntrySubject::Verification(consumer) => (format!("verification {consumer}"), 7),
-            EntrySubject::Consumers => ("consumers".to_owned(), 30 * 365),
-        };
+        let retention = subject.retention();
+        let subject = subject.name();
         let select = query(&Sql::own(database.dialect(), ENTRY_SELECT)).set("subject", &subject);
         let decode = |row: &Row| {
             let facts: Option<String> = row.get("facts")?;
@@ -57,7 +88,7 @@ impl VersionedEntry {
                 now: Duration::from_micros(count(row.get("now_micros")?)),
                 text: facts.map(|facts| facts.trim_start_matches(PREFIX).to_owned()),
                 subject: subject.clone(),
-                retention: Duration::from_hours(retention_days * 24),
+                retention,
                 version: row.get("version")?,
             })
         };

@@ -11,11 +11,14 @@ use consign_core::problem::{Problem, ProblemKind};
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::failure::with_migration_advice;
+use crate::driver::failure::{is_missing, with_migration_advice};
 use crate::driver::session::{Bind, Insertion, Row, query};
 use crate::outbox::relay::settling::micros;
-use crate::sql::{PROCESS_FORGET, PROCESS_INSERT, PROCESS_RENEW, PROCESS_SELECT};
+use crate::sql::{PROCESS_FIND, PROCESS_FORGET, PROCESS_INSERT, PROCESS_RENEW, PROCESS_SELECT};
 use crate::statement::rendered::Sql;
+use crate::table::introspection::TableShape;
+use crate::table::mapping::Names;
+use crate::table::search_path::readable_copies;
 
 /// Maximum number of subjects read, well above what the processes that share a database hold. A relay holds one for each
 /// source table.
@@ -85,4 +88,24 @@ impl Database {
         let select = query(&Sql::own(self.dialect(), PROCESS_SELECT)).set("limit", SUBJECTS_MAX);
         self.list(select, |row: &Row| Ok((row.get("subject")?, row.get("facts")?))).await
     }
+}
+
+/// Returns the facts of the subjects that match a pattern for LIKE, from each `consign_process` that the account may read.
+/// Each comes with whether it is from this session's own table.
+pub(crate) async fn find_in_all_schemas(
+    database: &Database,
+    pattern: &str,
+) -> Result<Vec<(String, bool)>, StoreError> {
+    const TABLE: &str = "consign_process";
+    let mut found = Vec::new();
+    for copy in readable_copies(database, TABLE).await? {
+        let names = Names::from([(TABLE, copy.name)]);
+        let select = query(&Sql::new(database.dialect(), PROCESS_FIND, &names, &TableShape::default()));
+        let decode = |row: &Row| Ok((row.get::<String>("facts")?, copy.is_visible));
+        match database.list(select.set("pattern", pattern), decode).await {
+            Err(error) if is_missing(&error) => {}
+            rows => found.extend(rows?),
+        }
+    }
+    Ok(found)
 }

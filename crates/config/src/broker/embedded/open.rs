@@ -13,7 +13,7 @@ use consign_core::finding::{Finding, Severity};
 use consign_store::sqlite::place;
 
 use super::{EmbeddedConfig, routes};
-use crate::broker::{At, BrokerConfig, BrokerInternals, Counter, Reach, Work};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Counter, Reach, RouteTarget, Work};
 
 impl EmbeddedConfig {
     fn to_administration(&self) -> embedded::Administration {
@@ -25,6 +25,17 @@ impl EmbeddedConfig {
 impl BrokerInternals for EmbeddedConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         Ok(preview_embedded(&at.sender(), event, key))
+    }
+
+    /// Every queue of the file can get the events, whatever their key is.
+    fn route_targets(&self, _: String) -> Vec<RouteTarget> {
+        // The file may not exist yet, unlike its folder.
+        let path = std::path::absolute(&self.path).unwrap_or_else(|_| self.path.clone());
+        let folder = path.parent().and_then(|folder| folder.canonicalize().ok());
+        let resolved = folder.zip(path.file_name()).map(|(folder, name)| folder.join(name));
+        let server = format!("embedded:{}", resolved.as_ref().unwrap_or(&path).display());
+        let target = |name: &str| RouteTarget::Queue { server: server.clone(), name: name.into() };
+        self.queue_names().into_iter().map(target).collect()
     }
 
     fn rules_out_delivery(&self, is_same_broker: bool, key: &str, queue: &str) -> bool {

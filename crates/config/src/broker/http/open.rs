@@ -8,13 +8,15 @@ use std::time::Duration;
 use consign::adapters::AnyBroker;
 use consign::effects::Options;
 use consign_broker::admin::BrokerAdmin;
-use consign_broker::internal::{WireMessage, preview_http};
+use consign_broker::internal::{WireMessage, path_digest, preview_http};
 use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
 
-use crate::broker::{At, BrokerConfig, BrokerInternals, DestinationConfig, Destinations, Target, Work};
+use crate::broker::{
+    At, BrokerConfig, BrokerInternals, DestinationConfig, Destinations, RouteTarget, Target, Work,
+};
 use crate::checker::Checker;
 
 impl DestinationConfig {
@@ -27,6 +29,10 @@ impl DestinationConfig {
 impl BrokerInternals for Options {
     fn preview(&self, at: At<'_>, event: &Event, _: &str) -> Result<WireMessage, String> {
         preview_http(self, at.name, event)
+    }
+
+    fn route_targets(&self, _: String) -> Vec<RouteTarget> {
+        vec![RouteTarget::Endpoint { server: self.url.to_string(), path_digest: path_digest(&self.url) }]
     }
 }
 

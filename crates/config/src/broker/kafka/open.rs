@@ -19,7 +19,9 @@ use consign_store::SourceTable;
 use consign_store::introspection::Column;
 
 use super::{KafkaConfig, debezium, routes};
-use crate::broker::{At, BrokerConfig, BrokerInternals, Destinations, NeededSetting, Target, Work};
+use crate::broker::{
+    At, BrokerConfig, BrokerInternals, Destinations, NeededSetting, RouteTarget, Target, Work,
+};
 use crate::checker::Checker;
 use crate::topology::publish_path::TargetProbe;
 
@@ -90,6 +92,12 @@ impl BrokerInternals for KafkaConfig {
             key,
             self.topic(key).map(|topic| topic.partitions),
         )
+    }
+
+    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
+        let mut servers = self.options.connect.servers.clone();
+        servers.sort();
+        vec![RouteTarget::Topic { server: format!("kafka://{}", servers.join(",")), name: key }]
     }
 
     fn is_compacted(&self, topic: &str) -> bool {

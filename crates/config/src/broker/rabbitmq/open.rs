@@ -19,7 +19,7 @@ use consign_core::finding::Finding;
 use super::{
     RabbitMqConfig, connect_options, dead_letters, errors, order, reach, timeout_in_milliseconds, topology,
 };
-use crate::broker::{At, BrokerConfig, BrokerInternals, Reach, Reader, Work};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Reach, Reader, RouteTarget, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 use crate::section::order::OrderPromise;
@@ -53,6 +53,15 @@ impl BrokerInternals for RabbitMqConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         let options = self.destination_options(at).map_err(|error| error.to_string())?;
         preview_rabbitmq(&options, self.lean_properties, event, key)
+    }
+
+    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
+        // The address ends with a slash and the virtual host, whose default name is another slash.
+        let server = format!("amqp://{}", self.address().unwrap_or_default().trim_end_matches('/'));
+        vec![match self.exchange() {
+            Some(exchange) => RouteTarget::Exchange { server, name: exchange.name.clone(), routing_key: key },
+            None => RouteTarget::Queue { server, name: key },
+        }]
     }
 
     fn can_address_queue(&self) -> bool {

@@ -28,7 +28,9 @@ use consign_core::route::{DestinationName, Route};
 use super::classic::NEEDS_PROXY;
 use super::connect::{admin, connect_options, destination_options, order_lost, source_options, topology};
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
-use crate::broker::{At, BrokerConfig, BrokerInternals, Destinations, Reach, Reader, Target, Work};
+use crate::broker::{
+    At, BrokerConfig, BrokerInternals, Destinations, Reach, Reader, RouteTarget, Target, Work,
+};
 use crate::checker::Checker;
 use crate::internal::rocketmq_lookup_admin;
 use crate::section::order::OrderPromise;
@@ -84,6 +86,11 @@ impl BrokerInternals for RocketMqConfig {
         let preview = if self.is_classic() { preview_classic } else { preview_rocketmq };
         let options = self.destination_options(at).map_err(|error| error.to_string())?;
         preview(&options, message_ids(at), event, key)
+    }
+
+    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
+        let port = self.url.port.map(|port| format!(":{port}")).unwrap_or_default();
+        vec![RouteTarget::Topic { server: format!("rocketmq://{}{port}", self.url.host), name: key }]
     }
 
     fn delivery_delay(&self) -> Option<Duration> {

@@ -15,7 +15,7 @@ use consign_core::route::{DestinationName, Route, RouteTable, Rule, Template};
 
 use super::AwsConfig;
 use crate::TlsFiles;
-use crate::broker::{At, BrokerConfig, BrokerInternals, Destinations, Reach, Target, Work};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Destinations, Reach, RouteTarget, Target, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 use crate::section::order::OrderPromise;
@@ -74,6 +74,14 @@ fn needs_subscriber(routes: &RouteTable, destination: &DestinationName, topic: &
 impl BrokerInternals for AwsConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         preview_aws(&self.broker, &at.sender(), event, key)
+    }
+
+    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
+        let server = self.broker.connect.url();
+        vec![match self.broker.connect.service {
+            Service::Sqs => RouteTarget::Queue { server, name: key },
+            Service::Sns => RouteTarget::Topic { server, name: key },
+        }]
     }
 
     fn check_order(&self, At { config, name }: At<'_>, promise: OrderPromise) -> Vec<Finding> {

@@ -7,6 +7,6 @@ SELECT "subject" AS subject,
 FROM "consign_process"
 WHERE "held_until" > @utc_now
     AND "subject" NOT LIKE 'verification %'
-    AND "subject" <> 'consumers'
+    AND "subject" NOT IN ('consumers', 'destinations')
 ORDER BY "subject"
 LIMIT :limit;

@@ -1,0 +1,162 @@
+//! The record of where relays send the events of each outbox table.
+//!
+//! A relay publishes every row of its table, so two services must not share one. `consign init` reads the record to
+//! recognize the table of another service. The relay that started last decides what it says, and running relays are
+//! never compared with it, because their routes differ during a deployment.
+//!
+//! The record is an entry of `consign_process`, so it covers only the outboxes in the database of `[store]`.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use consign_config::internal::{RouteTarget, route_targets};
+use consign_config::{Config, OutboxConfig};
+use consign_core::ports::StoreError;
+use consign_store::Database;
+use consign_store::internal::{
+    EntrySubject, SchemaTables, VersionedEntry, announce_relay, read_entry_of_all_schemas,
+};
+use consign_store::mapping::Identifier;
+use serde::{Deserialize, Serialize};
+
+/// One table, and where its events go. Stored as JSON.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RelayedTable {
+    /// The table to which the application writes. On PostgreSQL, the name has its schema.
+    pub table: String,
+    pub targets: BTreeSet<RouteTarget>,
+    /// The consumers that get direct pushes from the table.
+    pub push_consumers: BTreeSet<String>,
+    /// Whether the relay uses the same copy of consign's tables as the reader of the record.
+    #[serde(skip)]
+    pub shares_tables: bool,
+}
+
+/// The stored entry. The tables are in the order of their first record.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct Entry {
+    tables: Vec<RelayedTable>,
+}
+
+impl Entry {
+    /// An entry that cannot be parsed counts as empty.
+    fn parse(text: &str) -> Self {
+        serde_json::from_str(text).unwrap_or_default()
+    }
+}
+
+impl RelayedTable {
+    /// Returns what the relays of all services in this database have recorded.
+    pub async fn read_all(database: &Database) -> Result<Vec<Self>, StoreError> {
+        let mut all = Vec::new();
+        for (text, shares_tables) in read_entry_of_all_schemas(database, EntrySubject::Destinations).await? {
+            all.extend(Entry::parse(&text).tables.into_iter().map(|table| Self { shares_tables, ..table }));
+        }
+        Ok(all)
+    }
+
+    /// Returns what a relay with this config would record.
+    pub async fn of_config(config: &Config, home: &Database) -> Result<Vec<Self>, StoreError> {
+        let tables: Vec<Identifier> = home_outboxes(config).map(application_table).collect();
+        let tables = qualify_tables(home, &tables).await?;
+        let describe = |(outbox, table): (&OutboxConfig, Identifier)| Self {
+            table: table.to_string(),
+            targets: route_targets(config, outbox),
+            push_consumers: config.direct_consumers().map(|(name, _)| name.to_owned()).collect(),
+            shares_tables: false,
+        };
+        Ok(home_outboxes(config).zip(tables).map(describe).collect())
+    }
+}
+
+/// Writes the record and the announcement of one relay process.
+#[derive(Debug)]
+pub struct RelayRecorder {
+    home: Database,
+    /// A random id.
+    process: String,
+    /// What this process has recorded last.
+    recorded: Vec<RelayedTable>,
+    has_announced: bool,
+}
+
+impl RelayRecorder {
+    pub const fn new(home: Database, process: String) -> Self {
+        Self { home, process, recorded: Vec::new(), has_announced: false }
+    }
+
+    /// Records the config's destinations if they are new for this process, and announces for `duration` that a relay
+    /// reads its outboxes.
+    pub async fn update(&mut self, config: &Config, duration: Duration) -> Result<(), StoreError> {
+        let outboxes: Vec<Identifier> = home_outboxes(config).map(relay_table).collect();
+        if outboxes.is_empty() || !config.produces() {
+            return Ok(());
+        }
+
+        // A config without routes only relays rows that name their destination, and owns no table.
+        let mut tables = RelayedTable::of_config(config, &self.home).await?;
+        tables.retain(|table| !table.targets.is_empty());
+        if tables != self.recorded {
+            self.record(&tables).await?;
+            self.recorded = tables;
+        }
+
+        let outboxes = qualify_tables(&self.home, &outboxes).await?;
+        announce_relay(&self.home, &self.process, &outboxes, duration).await?;
+        self.has_announced = true;
+        Ok(())
+    }
+
+    /// Ends the announcement. The record stays.
+    pub async fn leave(self) -> Result<(), StoreError> {
+        if !self.has_announced {
+            return Ok(());
+        }
+        announce_relay(&self.home, &self.process, &[], Duration::ZERO).await
+    }
+
+    async fn record(&self, tables: &[RelayedTable]) -> Result<(), StoreError> {
+        loop {
+            let stored = VersionedEntry::read(&self.home, EntrySubject::Destinations).await?;
+            let before = Entry::parse(stored.text.as_deref().unwrap_or_default());
+            let mut after = before.clone();
+            for table in tables {
+                match after.tables.iter_mut().find(|known| known.table == table.table) {
+                    Some(known) => known.clone_from(table),
+                    None => after.tables.push(table.clone()),
+                }
+            }
+
+            let text = serde_json::to_string(&after).expect("all keys of the entry are strings");
+            // `replace` returns false if another process has changed the entry since it was read.
+            if after == before || stored.replace(&self.home, &text, None).await? {
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// Returns the names by which the record knows these tables.
+pub async fn qualify_tables(
+    database: &Database,
+    tables: &[Identifier],
+) -> Result<Vec<Identifier>, StoreError> {
+    let unqualified = tables.iter().filter(|table| table.schema().is_none());
+    let found = SchemaTables::find(database, unqualified.map(Identifier::local).collect()).await?;
+    Ok(tables.iter().map(|table| found.qualify(table)).collect())
+}
+
+pub(crate) fn home_outboxes(config: &Config) -> impl Iterator<Item = &OutboxConfig> {
+    config.outboxes.iter().filter(|outbox| outbox.database.is_none())
+}
+
+/// Returns the table in consign's layout. For a source table, that is its retry table.
+pub(crate) fn relay_table(outbox: &OutboxConfig) -> Identifier {
+    Identifier::table(&outbox.table).expect("the config has validated the name")
+}
+
+fn application_table(outbox: &OutboxConfig) -> Identifier {
+    outbox.append_only.as_ref().map_or_else(|| relay_table(outbox), |source| source.table.clone())
+}
