@@ -7,9 +7,10 @@
 //!    that consign may change, and `production` adds the settings of a new one.
 //! 3. `broker` writes a new destination, or with `poller` the one that is in use. `destination_keys` and `rocketmq` have
 //!    the keys that both need. `push` writes a consumer instead.
+//! 4. `other_services` checks that the outbox is not another service's, and `own_table` proposes a separate one.
 //!
 //! The steps share `arguments` (the flags), `draft` (the text so far, and the prompts), `existing` (the definition of a
-//! table) and `mode` (the choice of the relay mode).
+//! table), `mode` (the choice of the relay mode) and `replaced` (the config that `--force` replaces).
 
 mod arguments;
 mod broker;
@@ -18,9 +19,12 @@ mod destination_keys;
 mod draft;
 mod existing;
 mod mode;
+mod other_services;
+mod own_table;
 mod poller;
 mod production;
 mod push;
+mod replaced;
 mod rocketmq;
 mod schema;
 mod source;
@@ -81,20 +85,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
         name.chars().filter(|it| it.is_ascii_alphanumeric() || "_-".contains(*it)).take(48).collect();
     let name = if name.is_empty() { "app" } else { &name };
 
-    // Write `[[outbox]]` and the destination. The block lets the database be closed after an error too.
-    let sections = async {
-        let undecided = schema::offer(&mut draft, arguments, database.as_ref()).await?;
-        draft.errors =
-            table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await?;
-        if let Some(undecided) = undecided {
-            undecided.offer_for_existing_table(&mut draft).await?;
-        }
-        match &arguments.push_to {
-            Some(url) => push::section(&mut draft, arguments, url).await.map(|()| ChosenDestination::Handler),
-            None => broker::section(&mut draft, arguments, database.as_ref(), name).await,
-        }
-    };
-    let destination = sections.await;
+    let destination = Box::pin(write_sections(&mut draft, arguments, &store, database.as_ref(), name)).await;
     if let Some(database) = database {
         database.close().await;
     }
@@ -121,6 +112,31 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     }
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
     report(arguments, &draft, &config, &preview, destination)
+}
+
+/// Writes `[[outbox]]` and the destination. `database` is `None` for a SQLite file that does not exist yet.
+async fn write_sections(
+    draft: &mut Draft,
+    arguments: &Arguments,
+    store: &StoreConfig,
+    database: Option<&consign_store::Database>,
+    database_name: &str,
+) -> anyhow::Result<ChosenDestination> {
+    let names = if let Some(database) = database { database.table_names().await? } else { Vec::new() };
+    let undecided = schema::offer(draft, arguments, &names)?;
+    draft.errors = table::section(draft, arguments, &store.database, database, &names, database_name).await?;
+    if let Some(undecided) = undecided {
+        undecided.offer_for_chosen_table(draft, &names).await?;
+    }
+
+    let destination = match &arguments.push_to {
+        Some(url) => push::section(draft, arguments, url).await.map(|()| ChosenDestination::Handler)?,
+        None => broker::section(draft, arguments, database, database_name).await?,
+    };
+    if !names.is_empty() {
+        other_services::check(draft, arguments, &names).await?;
+    }
+    Ok(destination)
 }
 
 struct Connected {

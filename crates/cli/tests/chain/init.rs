@@ -2,6 +2,7 @@
 
 mod order;
 mod schemas;
+mod second_service;
 
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -71,14 +71,15 @@ pub struct Arguments {
     #[arg(long)]
     pub json: bool,
 
-    /// The outbox table. If it does not exist, `consign migrate` creates it.
+    /// The outbox table. If it does not exist, `consign migrate` creates it. Without this flag, the command does not
+    /// take a table whose events a relay sends elsewhere.
     #[arg(long, help_heading = TABLE)]
     pub table: Option<String>,
     /// Plan a new table, although the database has one that may be the outbox.
     #[arg(long, help_heading = TABLE)]
     pub new_table: bool,
-    /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if a migration tool
-    /// manages the database].
+    /// PostgreSQL: a separate schema for consign's tables, or "none" [default: ask, and propose consign; with
+    /// --yes, consign if a migration tool manages the database].
     #[arg(long, help_heading = TABLE, value_name = "NAME")]
     pub schema: Option<String>,
 
@@ -152,6 +153,15 @@ pub struct Arguments {
 impl Arguments {
     pub fn names_rocketmq(&self) -> bool {
         self.name_server.is_some() || self.broker.as_ref().is_some_and(|url| url.starts_with("rocketmq"))
+    }
+}
+
+/// Returns whether a flag makes no sense for a table that `consign migrate` has yet to create.
+pub fn describes_existing_table(flag: &clap::Arg) -> bool {
+    match flag.get_id().as_str() {
+        "time_zone" | "id_prefix" => false,
+        "exchange_column" | "key_converter" | "value_converter" => true,
+        _ => flag.get_help_heading() == Some(EXISTING),
     }
 }
 

@@ -17,6 +17,7 @@ use consign_core::finding::{Finding, Severity};
 use consign_operations::output::printable;
 use consign_store::SourceSurvey;
 use consign_store::introspection::Column;
+use consign_store::mapping::Identifier;
 
 pub use crate::command::usage::{Usage, usage};
 
@@ -53,6 +54,12 @@ pub struct Draft {
     pub has_poller_order: bool,
     /// The PostgreSQL schema that a flag, an answer or the URL names for this service. It can be "none".
     pub schema: Option<String>,
+    /// The first schema of the key `schema`, if a step has written that.
+    pub written_schema: Option<String>,
+    /// The outbox, if `consign migrate` has yet to create it.
+    pub new_table: Option<Identifier>,
+    /// The results of [`Self::url`], by the flag that gives each URL.
+    pub written_urls: BTreeMap<String, String>,
     /// The process's variables, and those of `unset`.
     environment: Environment,
     file: PathBuf,
@@ -76,10 +83,18 @@ impl Draft {
             mode: DraftMode::Default,
             has_poller_order: false,
             schema: None,
+            written_schema: None,
+            new_table: None,
+            written_urls: BTreeMap::new(),
             environment,
             file: file.into(),
             yes,
         }
+    }
+
+    /// Returns the directory of the config.
+    pub fn folder(&self) -> &Path {
+        folder(&self.file)
     }
 
     pub fn is_ordered(&self) -> bool {
@@ -116,7 +131,7 @@ impl Draft {
 
     /// Validates the text so far.
     pub fn config(&self) -> anyhow::Result<Config> {
-        let config = Config::read("the new config", &self.text, folder(&self.file), &self.environment);
+        let config = Config::read("the new config", &self.text, self.folder(), &self.environment);
         let config = config.map_err(|error| {
             let problems = error.problems.iter().map(|problem| format!("{}: {}", problem.key, problem.text));
             usage(problems.collect::<Vec<_>>().join("\n"))
@@ -206,6 +221,12 @@ impl Draft {
     /// `DATABASE`, `BROKER` or `PUSH_TO`.
     pub fn url(&mut self, text: &str, owner: &str) -> anyhow::Result<String> {
         let flag = format!("--{}", owner.to_lowercase().replace('_', "-"));
+        let url = self.without_secrets(text, owner, &flag)?;
+        self.written_urls.insert(flag, url.clone());
+        Ok(url)
+    }
+
+    fn without_secrets(&mut self, text: &str, owner: &str, flag: &str) -> anyhow::Result<String> {
         if let Some(variable) =
             self.existing_variable(&["DATABASE_URL", "AMQP_URL", "URL", "URI", "DSN"], text)
         {

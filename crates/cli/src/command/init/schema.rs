@@ -6,19 +6,22 @@
 //! 2. This service's schema already has consign's tables: that schema is written.
 //! 3. consign's tables are on the search path: they stay there.
 //! 4. The outbox may exist already: [`Undecided`] postpones the offer until that table is known.
-//! 5. Otherwise the user chooses. The default is a separate schema only if a migration tool is found.
+//! 5. Otherwise the user chooses. The prompt proposes a separate schema. A script gets one only if a migration tool is
+//!    found, because its service may write to the outbox without naming a schema.
 //!
 //! `names` always lists the database's tables. A table outside the search path appears as `schema.table`.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use anyhow::ensure;
 use consign_config::parts;
-use consign_store::Database;
-use consign_store::mapping::Identifier;
+use consign_operations::internal::GUIDES_SCHEMA;
+use consign_store::mapping::{Identifier, OutboxMapping};
 
 use super::arguments::Arguments;
 use super::draft::{Draft, Usage, usage};
+use super::replaced::ReplacedConfig;
 
 /// The tables in which migration tools record their progress, in lower case.
 const TOOLS: [(&str, &str); 10] = [
@@ -34,34 +37,28 @@ const TOOLS: [(&str, &str); 10] = [
     ("_sqlx_migrations", "sqlx"),
 ];
 
-/// The separate schema that `init` proposes, and that the guide to migrations uses.
-const DEFAULT: &str = "consign";
-
 /// The answer for "no separate schema".
 const NONE: &str = "none";
 
 /// A PostgreSQL database that may have an outbox already. The choice of a schema depends on the kind of that table.
 pub struct Undecided {
-    /// The names of all tables.
-    names: Vec<String>,
     /// Where `[store]` ends in the draft.
     store_end: usize,
 }
 
 /// Adds `schema` to `[store]`, which must be the draft's last section. If the database may have this service's outbox,
 /// the result makes the offer once that table is known.
-pub async fn offer(
+pub fn offer(
     draft: &mut Draft,
     arguments: &Arguments,
-    database: Option<&Database>,
+    names: &[String],
 ) -> anyhow::Result<Option<Undecided>> {
     let config = draft.config()?;
     let url = config.store.database.postgres_url();
     let in_url = url.and_then(|url| url.parameter("schema").or(url.parameter("currentSchema")));
-    let names = if let Some(database) = database { database.table_names().await? } else { Vec::new() };
     draft.schema.clone_from(&arguments.schema);
     if url.is_none() || in_url.is_some() {
-        share_schema(draft, &names)?;
+        share_schema(draft, names)?;
         draft.schema = in_url.and_then(|path| path.split(',').next()).map(|first| first.trim().to_owned());
         return Ok(None);
     }
@@ -74,7 +71,7 @@ pub async fn offer(
         names.iter().filter_map(|name| name.strip_suffix(".consign_attempt")).collect();
     in_use.retain(|schema| Identifier::column(schema).is_ok());
     if draft.schema.is_none() && !has_visible_tables {
-        draft.schema = choose_among_used(draft, arguments, &names, &in_use)?;
+        draft.schema = choose_among_used(draft, arguments, names, &in_use)?;
     }
 
     if let Some(schema) = in_use.iter().find(|schema| draft.schema.as_deref() == Some(**schema)) {
@@ -82,7 +79,7 @@ pub async fn offer(
         return Ok(None);
     }
     if has_visible_tables {
-        return share_schema(draft, &names).map(|()| None);
+        return share_schema(draft, names).map(|()| None);
     }
 
     let may_be_outbox = |name: &String| {
@@ -91,16 +88,13 @@ pub async fn offer(
             || arguments.table.as_ref().is_some_and(|it| it.to_lowercase() == lower)
     };
     if arguments.table.as_ref().is_some_and(|table| table.contains('.')) || names.iter().any(may_be_outbox) {
-        return Ok(Some(Undecided { names, store_end }));
+        return Ok(Some(Undecided { store_end }));
     }
 
-    if let Some(name) = choose(draft, &names)? {
+    if let Some(name) = choose(draft, names)? {
         write(draft, store_end, &name);
-        draft.notes.push(format!(
-            "{} Your service must name that schema, as in {name}.outbox_event. docs/guides/migrations.md shows how \
-             your tool can create them.",
-            schema_note(draft, &names, &name)
-        ));
+        let outbox = arguments.table.as_deref().unwrap_or(OutboxMapping::TABLE);
+        draft.notes.push(schema_note(draft, names, &name, Some(outbox)));
     }
     Ok(None)
 }
@@ -125,11 +119,9 @@ fn choose_among_used(
     names: &[String],
     in_use: &[&str],
 ) -> anyhow::Result<Option<String>> {
-    // With `--force`, the config that is being replaced may name the schema, in the form that `write` gives it.
-    let replaced_config = std::fs::read_to_string(&arguments.config.config).unwrap_or_default();
-    let is_configured = |schema: &&str| replaced_config.contains(&format!("\nschema = \"{schema}, public\""));
-    if let Some(schema) = in_use.iter().copied().find(is_configured) {
-        return Ok(Some(schema.into()));
+    let configured = ReplacedConfig::read(&arguments.config.config).schema;
+    if configured.as_deref().is_some_and(|schema| in_use.contains(&schema)) {
+        return Ok(configured);
     }
 
     let is_table_certain =
@@ -137,7 +129,7 @@ fn choose_among_used(
     // Take the only such schema if `--table` leaves no doubt about the outbox. Also take it if it has the default
     // name, unless the user wants a new table.
     if let [only] = *in_use
-        && (is_table_certain || only == DEFAULT && !arguments.new_table)
+        && (is_table_certain || only == GUIDES_SCHEMA && !arguments.new_table)
     {
         return Ok(Some(only.into()));
     }
@@ -153,18 +145,21 @@ fn choose_among_used(
 }
 
 impl Undecided {
-    /// Offers the schema for a source table. Any other outbox must be where consign's other tables are.
-    pub async fn offer_for_existing_table(self, draft: &mut Draft) -> anyhow::Result<()> {
-        let Self { names, store_end } = self;
-        // Only a source table has a survey. It gets the offer if the user has named a schema or uses a migration
-        // tool.
-        if draft.survey.is_none() || draft.schema.is_none() && find_tool(&names).is_none() {
-            return share_schema(draft, &names);
+    /// Offers the schema for a new outbox or a source table. Any other outbox must be where consign's other tables are.
+    pub async fn offer_for_chosen_table(self, draft: &mut Draft, names: &[String]) -> anyhow::Result<()> {
+        let is_offered = match &draft.new_table {
+            Some(table) if table.schema().is_some() => table.schema() == draft.schema.as_deref(),
+            Some(_) => draft.schema.is_some() || draft.can_ask() || uses_drizzle(draft, names),
+            // Only a source table has a survey.
+            None => draft.survey.is_some() && (draft.schema.is_some() || find_tool(draft, names).is_some()),
+        };
+        if !is_offered {
+            return share_schema(draft, names);
         }
 
-        let Some(name) = choose(draft, &names)? else { return Ok(()) };
+        let Some(name) = choose(draft, names)? else { return Ok(()) };
         let mut changed = draft.clone();
-        write(&mut changed, store_end, &name);
+        write(&mut changed, self.store_end, &name);
 
         // The setting replaces the role's search path, which must not change the table that a name refers to.
         let database = parts::open_to_look(&changed.config()?.store, None).await?;
@@ -177,9 +172,8 @@ impl Undecided {
             names.iter().map(|it| it.strip_prefix(&own_prefix).unwrap_or(it)).collect();
         if visible?.iter().all(|it| expected.contains(it.as_str())) {
             *draft = changed;
-            draft
-                .notes
-                .push(format!("{} Your own table stays where it is.", schema_note(draft, &names, &name)));
+            let outbox = draft.new_table.clone();
+            draft.notes.push(schema_note(draft, names, &name, outbox.as_ref().map(Identifier::local)));
             return Ok(());
         }
 
@@ -199,12 +193,12 @@ fn share_schema(draft: &mut Draft, names: &[String]) -> anyhow::Result<()> {
         draft.schema.as_ref().is_none_or(|name| name == NONE),
         Usage(
             "--schema applies only to PostgreSQL, before consign's tables exist, and to a URL without a schema. The \
-             outbox must be published as it is, or be the database's first. Remove the flag, or add ?schema=NAME to \
+             outbox must be new, or be published as it is. Remove the flag, or add ?schema=NAME to \
              the URL"
                 .into()
         )
     );
-    if let Some(tool) = find_tool(names).filter(|_| draft.schema.is_none()) {
+    if let Some(tool) = find_tool(draft, names).filter(|_| draft.schema.is_none()) {
         draft.notes.push(format!(
             "{tool} manages this database, and consign's tables will be beside yours. A migration that is generated \
              from your models would drop them: docs/guides/migrations.md shows how to exclude them."
@@ -213,15 +207,27 @@ fn share_schema(draft: &mut Draft, names: &[String]) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn find_tool(names: &[String]) -> Option<&'static str> {
+fn find_tool(draft: &Draft, names: &[String]) -> Option<&'static str> {
     let found = TOOLS.iter().find(|(table, _)| names.iter().any(|name| name.eq_ignore_ascii_case(table)));
-    found.map(|(_, tool)| *tool)
+    found.map(|(_, tool)| *tool).or_else(|| uses_drizzle(draft, names).then_some("Drizzle"))
+}
+
+/// Drizzle keeps its migration table in a schema of its own. `drizzle-kit push`, which drops unknown tables, creates no
+/// such table, so the project's config file counts too.
+fn uses_drizzle(draft: &Draft, names: &[String]) -> bool {
+    let has_config = |folder: &Path| {
+        ["ts", "js", "json"].iter().any(|ending| folder.join(format!("drizzle.config.{ending}")).is_file())
+    };
+    names.iter().any(|name| name.ends_with("__drizzle_migrations"))
+        || has_config(Path::new("."))
+        || has_config(draft.folder())
 }
 
 /// Returns the separate schema, unless the user wants none.
 fn choose(draft: &Draft, names: &[String]) -> anyhow::Result<Option<String>> {
-    let default = if find_tool(names).is_some() { DEFAULT } else { NONE };
-    let question = "Which separate schema should hold consign's tables, out of sight of your migration tool?";
+    let default = if draft.can_ask() || find_tool(draft, names).is_some() { GUIDES_SCHEMA } else { NONE };
+    let question =
+        "Which separate schema should hold consign's tables, out of sight of your migration tool (or none)?";
     // A script that passes a flag for every other question must not fail at this one.
     let unasked = (!Draft::has_terminal()).then_some(default);
     let name = draft.ask(draft.schema.as_deref().or(unasked), question, "--schema NAME", Some(default))?;
@@ -229,11 +235,19 @@ fn choose(draft: &Draft, names: &[String]) -> anyhow::Result<Option<String>> {
     Ok(Some(name).filter(|name| name != NONE))
 }
 
-fn schema_note(draft: &Draft, names: &[String], schema: &str) -> String {
-    let tool = find_tool(names).filter(|_| draft.schema.is_none());
+/// `new_outbox` is `None` for a source table.
+fn schema_note(draft: &Draft, names: &[String], schema: &str, new_outbox: Option<&str>) -> String {
+    let tool = find_tool(draft, names).filter(|_| draft.schema.is_none());
     let why =
         tool.map(|tool| format!(", because {tool} manages this database (--schema {NONE} prevents that)"));
-    format!("consign's tables go into the schema {schema}{}.", why.unwrap_or_default())
+    let consequence = match new_outbox {
+        Some(table) => format!(
+            "Your service must name that schema, as in {schema}.{table}. docs/guides/migrations.md shows how your \
+             tool can create them."
+        ),
+        None => "Your own table stays where it is.".into(),
+    };
+    format!("consign's tables go into the schema {schema}{}. {consequence}", why.unwrap_or_default())
 }
 
 /// Inserts `schema` at the end of `[store]`, which is the byte offset `store_end` in the draft.
@@ -242,4 +256,5 @@ fn write(draft: &mut Draft, store_end: usize, schema: &str) {
     draft.comment("consign's tables are in the first schema. It also finds your tables in public.");
     draft.set("schema", if schema == "public" { schema.into() } else { format!("{schema}, public") });
     draft.text.push_str(&later_sections);
+    draft.written_schema = Some(schema.into());
 }

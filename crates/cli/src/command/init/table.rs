@@ -18,7 +18,8 @@ use super::arguments::Arguments;
 use super::draft::{Draft, DraftMode, Usage, usage};
 use super::existing::Existing;
 use super::mode;
-use super::{columns, production, schema, source};
+use super::replaced::ReplacedConfig;
+use super::{columns, other_services, production, schema, source};
 
 /// The standard columns that only a table in consign's own layout has.
 const OWN_COLUMNS: [&str; 4] = ["lease_token", "locked_until", "last_outcome", "destination"];
@@ -32,16 +33,16 @@ pub async fn section(
     arguments: &Arguments,
     place: &consign_config::Database,
     database: Option<&Database>,
+    names: &[String],
     name: &str,
 ) -> anyhow::Result<Vec<Finding>> {
-    let names = if let Some(database) = database { database.table_names().await? } else { Vec::new() };
-    let table = choose(draft, arguments, &names)?;
+    let table = choose(draft, arguments, database, names).await?;
     let found =
         if let Some(database) = database { database.table_columns(table.clone()).await? } else { Vec::new() };
     let is_file = matches!(place, consign_config::Database::Sqlite { .. });
 
     let Some(database) = database.filter(|_| !found.is_empty()) else {
-        confirm_new_table(draft, arguments, &table, &names)?;
+        confirm_new_table(draft, arguments, &table, names)?;
         write_new_table(draft, arguments, &table)?;
         production::sections(draft);
         draft.mode = DraftMode::Undecided;
@@ -84,7 +85,7 @@ pub async fn section(
     }
 
     let outbox_start = draft.text.len();
-    source::section(draft, arguments, &table, &names).await?;
+    source::section(draft, arguments, &table, names).await?;
     mode::select_for_source_table(draft, arguments, outbox_start)?;
     Ok(Vec::new())
 }
@@ -136,6 +137,7 @@ fn write_new_table(draft: &mut Draft, arguments: &Arguments, table: &Identifier)
     draft.notes.push(format!("{table} does not exist yet: `consign migrate` creates it."));
     draft.add("\n# Your service inserts events into this table. `consign migrate` creates it.\n[[outbox]]");
     draft.set("table", table.as_str());
+    draft.new_table = Some(table.clone());
     if let Some(prefix) = &arguments.id_prefix {
         draft.set("id_prefix", prefix.as_str());
     }
@@ -160,7 +162,12 @@ fn reject_source_flags(arguments: &Arguments, reason: &str) -> anyhow::Result<()
 /// Chooses the outbox among the tables in `names`. Only a table that is called an outbox is a default: a table of
 /// `events` may be an inbox or a log. A table of another schema is never a default, because it may belong to another
 /// service.
-fn choose(draft: &mut Draft, arguments: &Arguments, names: &[String]) -> anyhow::Result<Identifier> {
+async fn choose(
+    draft: &mut Draft,
+    arguments: &Arguments,
+    database: Option<&Database>,
+    names: &[String],
+) -> anyhow::Result<Identifier> {
     let own_names: Vec<String> = names.iter().filter(|name| schema::is_own(draft, name)).cloned().collect();
     let own = named_like(&own_names, &["outbox"]);
     let outboxes = named_like(names, &["outbox"]);
@@ -177,11 +184,43 @@ fn choose(draft: &mut Draft, arguments: &Arguments, names: &[String]) -> anyhow:
     } else {
         let question = format!("Which table is the outbox: one of {outboxes:?}, or a new one?");
         let is_unambiguous = own.len() == 1 && (outboxes.len() == 1 || draft.schema.is_some());
-        let default = own.first().filter(|_| is_unambiguous && !arguments.new_table).copied();
-        draft.ask(None, &question, "--table NAME", default)?
+        let default = match database {
+            _ if arguments.new_table => None,
+            Some(database) if !is_unambiguous => {
+                earlier_choice(draft, arguments, database, &own, names).await
+            }
+            Some(_) | None => own.first().copied(),
+        };
+        let chosen = draft.ask(None, &question, "--table NAME", default)?;
+        if !is_unambiguous && !draft.can_ask() {
+            note_candidates(draft, &own.iter().copied().filter(|name| *name != chosen).collect::<Vec<_>>());
+        }
+        chosen
     };
     Identifier::table(&name)
         .map_err(|problem| usage(format!("{problem}. Rename the table, or pass --table with another one")))
+}
+
+/// Returns the one of several outboxes that this command has probably chosen before a later service added its own: the
+/// table of the replaced config, or else the first that got a relay. [`other_services`] checks the latter afterwards.
+async fn earlier_choice<'n>(
+    draft: &Draft,
+    arguments: &Arguments,
+    database: &Database,
+    outboxes: &[&'n str],
+    names: &[String],
+) -> Option<&'n str> {
+    // The new config could not reach a table that its schema hides.
+    let is_hidden =
+        |name: &str| draft.written_schema.as_ref().is_some_and(|it| names.contains(&format!("{it}.{name}")));
+    let candidates: Vec<&str> = outboxes.iter().copied().filter(|name| !is_hidden(name)).collect();
+
+    let replaced = ReplacedConfig::read(&arguments.config.config);
+    if let Some(named) = candidates.iter().copied().find(|name| replaced.names_table(name, names)) {
+        return Some(named);
+    }
+    // Without the records, the user has to name the table.
+    other_services::first_relayed(database, &candidates).await.unwrap_or_default()
 }
 
 fn note_candidates(draft: &mut Draft, tables: &[&str]) {

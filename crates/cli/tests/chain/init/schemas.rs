@@ -74,3 +74,22 @@ async fn a_source_table_of_another_schema_is_no_default() {
     init(&deployment, "b", "", &[]).assert_rejected(2, &["a.outbox", "--table NAME"]);
     init(&deployment, "b", "", &["--new-table"]).assert_stdout(0, &["outbox_event does not exist yet"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_script_gets_a_separate_schema_for_drizzle_but_not_for_a_plain_database() {
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    let has_schema = |service: &str| {
+        init(&deployment, service, "", &[]).assert_success();
+        let config = std::fs::read_to_string(deployment.folder.path().join(service)).unwrap();
+        config.contains("\nschema = \"consign, public\"")
+    };
+    assert!(!has_schema("plain"));
+
+    let project_file = deployment.write_file("drizzle.config.ts", "");
+    assert!(has_schema("pushed"));
+
+    std::fs::remove_file(project_file).unwrap();
+    deployment.run("CREATE SCHEMA drizzle; CREATE TABLE drizzle.__drizzle_migrations (id INT)").await;
+    assert!(has_schema("migrated"));
+}
