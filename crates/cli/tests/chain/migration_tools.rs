@@ -1,10 +1,13 @@
 //! `consign migrate --print --dialect`, and the recipes of `docs/guides/migrations.md`.
 
+use std::collections::BTreeSet;
+
 use consign_testkit::process::isolated;
 
-use crate::harness::command::{run_command, run_without_config};
+use crate::harness::command::{run_command, run_without_config, set_up};
 use crate::harness::{Broker, Database, Deployment};
 
+const GUIDE: &str = include_str!("../../../../docs/guides/migrations.md");
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/migrations");
 
 /// Needs every table that does not depend on the relay's mode.
@@ -16,6 +19,15 @@ const ORDERED: &str = "relay.mode = 'ordered'\n";
 const APPEND_ONLY: &str = "outbox = [{ append_only = {} }]\n";
 const SOURCE_TABLE: &str =
     "outbox = [{ source = { table = 'jobs', pending.at = 'NULL', sent.at = 'NOW' } }]\n";
+const SEPARATE_SCHEMA: &str = "store.schema = 'consign, public'\n";
+
+/// Delivers each `OrderPaid` event as a row of `invoice`. It needs only some of consign's tables.
+const BILLING: &str = "route = [{ event_type = '*', destination = 'main' }]\n\
+    destination.main = { type = 'embedded', path = 'queue.db', queue = [{ name = 'q', bindings = ['OrderPaid'] }] }\n\
+    [[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'q'\nkey = 'order:{id}:paid'\ncompare = []\n\
+    bind.id = { pointer = '/orderId', type = 'integer' }\n\
+    statement = [{ sql = 'INSERT INTO invoice VALUES (:id)' }]\n";
+const CREATE_INVOICE: &str = "CREATE TABLE invoice (order_id BIGINT NOT NULL)";
 
 fn print_script(flags: &[&str]) -> String {
     let printed = run_without_config(&[&["migrate", "--print", "--dialect"], flags].concat());
@@ -36,6 +48,24 @@ fn assert_complete(deployment: &Deployment, keys: &str) {
     let plan = run_command(&["migrate", "--print"], &config);
     plan.assert_success();
     assert!(plan.stdout.lines().all(|line| line.starts_with("-- ")), "{}", plan.stdout);
+}
+
+fn write_billing_config(deployment: &Deployment, keys: &str) {
+    deployment.write_config(&format!("store.url = '{}'\n{keys}{BILLING}", deployment.store_url()));
+}
+
+async fn insert_order_event(deployment: &Deployment, table: &str, id: &str, order: u32) {
+    let row = format!("('{id}', '{order}', 'OrderPaid', '{{\"orderId\": {order}}}')");
+    deployment
+        .run(&format!("INSERT INTO {table} (event_id, aggregate_id, event_type, payload) VALUES {row}"))
+        .await;
+}
+
+/// Delivers the waiting events with the config [`BILLING`], and returns the orders that have an invoice.
+async fn deliver(deployment: &Deployment) -> Vec<String> {
+    run_command(&["topology", "apply"], &deployment.config).assert_success();
+    run_command(&["run", "--until-idle", "--timeout", "60s"], &deployment.config).assert_success();
+    deployment.lines("SELECT CONCAT(order_id, '') FROM invoice ORDER BY order_id").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -82,6 +112,66 @@ async fn the_script_and_its_upgrades_are_complete_on_servers() {
         let old = Deployment::from_mysql_dump(dump, "SELECT 1").await;
         old.sql().run(&print_script(&["mysql", "--from", version])).await;
         assert_complete(&old, APPEND_ONLY);
+    }
+}
+
+/// Runs the script twice on the tables of `consign migrate`, while an event waits in `outbox`.
+async fn assert_script_completes_migrate(deployment: &Deployment, flags: &[&str], keys: &str, outbox: &str) {
+    deployment.run(CREATE_INVOICE).await;
+    write_billing_config(deployment, keys);
+    set_up(&deployment.config);
+    insert_order_event(deployment, outbox, "e-1", 1).await;
+
+    let script = print_script(flags);
+    deployment.sql().run(&script).await;
+    // The recipe for Alembic splits the file like this.
+    for statement in script.split_terminator(";\n") {
+        deployment.sql().run(statement).await;
+    }
+
+    assert_complete(deployment, keys);
+    assert_eq!(deliver(deployment).await, ["1"], "{flags:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_script_adds_what_migrate_omitted_and_can_be_repeated_on_sqlite() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+
+    assert_script_completes_migrate(&deployment, &["sqlite", "--ordered"], "", "outbox_event").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, MariaDB and PostgreSQL"]
+async fn the_script_adds_what_migrate_omitted_and_can_be_repeated_on_servers() {
+    for (database, flags, keys, outbox) in [
+        (Database::MySql, &["mysql"][..], "", "outbox_event"),
+        (Database::MariaDb, &["mariadb"], "", "outbox_event"),
+        (Database::Postgres, &["postgres"], "", "outbox_event"),
+        (Database::Postgres, &["postgres", "--schema", "consign"], SEPARATE_SCHEMA, "consign.outbox_event"),
+    ] {
+        let deployment = Deployment::new(database, Broker::Embedded).await;
+
+        assert_script_completes_migrate(&deployment, flags, keys, outbox).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn the_script_duplicates_no_index_of_migrate_on_postgres() {
+    const INDEXES: &str = "SELECT indexdef FROM pg_indexes WHERE schemaname = 'consign'";
+    for (mode, flag) in [("relay.mode = 'exclusive'\n", "--exclusive"), (ORDERED, "--ordered")] {
+        let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+        let url = deployment.store_url();
+        deployment.write_config(&format!("store.url = '{url}'\n{SEPARATE_SCHEMA}{mode}{EVERYTHING}"));
+        run_command(&["migrate"], &deployment.config).assert_success();
+        let before = BTreeSet::from_iter(deployment.lines(INDEXES).await);
+
+        deployment.sql().run(&print_script(&["postgres", "--schema", "consign", flag])).await;
+
+        // The tables that `migrate` omitted have only their keys.
+        let after = BTreeSet::from_iter(deployment.lines(INDEXES).await);
+        let added: Vec<_> = after.difference(&before).filter(|index| !index.contains("UNIQUE")).collect();
+        assert!(added.is_empty(), "{flag}: {added:#?}");
     }
 }
 
@@ -146,7 +236,7 @@ fn only_a_new_outbox_gets_the_order_index_and_flags_can_omit_it() {
 #[test]
 fn only_a_new_marker_table_gets_the_push_index_and_a_flag_can_omit_it() {
     for (dialect, index) in
-        [("postgres", "INDEX ON \"consumed_operation\""), ("mysql", "idx_push"), ("sqlite", "idx_push")]
+        [("postgres", "ON \"consumed_operation\""), ("mysql", "idx_push"), ("sqlite", "idx_push")]
     {
         assert!(print_script(&[dialect]).contains(index), "{dialect}");
         assert!(!print_script(&[dialect, "--no-push-index"]).contains(index), "{dialect}");
@@ -190,9 +280,7 @@ fn the_script_names_its_version_and_rejects_an_unknown_one() {
 
 #[test]
 fn the_guide_quotes_the_tested_recipes() {
-    let quotes = include_str!("../../../../docs/guides/migrations.md")
-        .split("<!-- excerpt: examples/migrations/")
-        .skip(1);
+    let quotes = GUIDE.split("<!-- excerpt: examples/migrations/").skip(1);
     let quotes: Vec<_> = quotes.map(|quote| quote.split_once(" -->").unwrap()).collect();
     assert!(quotes.len() >= 4);
     for (file, rest) in quotes {

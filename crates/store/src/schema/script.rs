@@ -1,6 +1,9 @@
 //! The DDL of all of consign's tables, as a script for an external migration tool. There is no connection to
 //! inspect, so the caller states which schema version the database has.
 //!
+//! The script skips each table and index that exists, because a developer has often run `consign migrate` before the
+//! same migration has to work on an empty database.
+//!
 //! To change the schema, raise [`SCHEMA_VERSION`], and add the table to [`TABLES`] or its change to
 //! [`Script::upgrades`].
 
@@ -99,7 +102,7 @@ impl Script {
     }
 
     /// Returns the statements for a database of version `from`. None of them begins or ends a transaction, or
-    /// changes a setting. Fails if the driver never had that version.
+    /// changes a setting. Those for version 0 are safe to repeat. Fails if the driver never had that version.
     pub fn statements(&self, from: u32) -> Result<Vec<String>, StoreError> {
         let first = self.dialect.first_schema_version;
         if from != 0 && !(first..=SCHEMA_VERSION).contains(&from) {
@@ -136,7 +139,48 @@ impl Script {
             (Flag::TEXT_PAYLOAD, text_payload),
         ])
         .collect();
-        render(self.dialect, file, &self.names(table, table), &flags)
+        let script = render(self.dialect, file, &self.names(table, table), &flags);
+        let statements = script.split(";\n").map(|statement| self.skip_if_present(table, statement.trim()));
+        statements.collect::<Vec<_>>().join(";\n")
+    }
+
+    /// Adds IF NOT EXISTS to a statement that creates `table` or one of its indexes.
+    fn skip_if_present(&self, table: &str, statement: &str) -> String {
+        if let Some(definition) = statement.strip_prefix("CREATE INDEX ON ") {
+            let quote = self.dialect.quote;
+            let name = self.default_index_name(table, definition);
+            return format!("CREATE INDEX IF NOT EXISTS {quote}{name}{quote} ON {definition}");
+        }
+
+        for command in ["CREATE TABLE", "CREATE INDEX", "CREATE UNIQUE INDEX"] {
+            if let Some(rest) = statement.strip_prefix(command) {
+                return format!("{command} IF NOT EXISTS{}", rest.trim_start_matches(" IF NOT EXISTS"));
+            }
+        }
+        statement.to_owned()
+    }
+
+    /// Returns the name that PostgreSQL gives to the index `table (keys) …` in `definition`. IF NOT EXISTS compares
+    /// only names, so any other name would duplicate the index that `consign migrate` has created.
+    ///
+    /// The name joins the table, the keys and `idx`, and an expression counts as `expr`. If the result is too long, the
+    /// server shortens the longer of the first two parts, which for consign's tables is always the keys.
+    fn default_index_name(&self, table: &str, definition: &str) -> String {
+        const SUFFIX: &str = "_idx";
+        let without_condition = definition.split(" WHERE ").next().unwrap_or_default();
+        let (_, keys) = without_condition.split_once('(').unwrap_or_default();
+
+        let mut name = table.to_owned();
+        for key in keys.split(", ") {
+            name.push('_');
+            name.push_str(if key.starts_with('(') {
+                "expr"
+            } else {
+                key.trim_matches([self.dialect.quote, ')'])
+            });
+        }
+        name.truncate(self.dialect.name_bytes_max - SUFFIX.len());
+        name + SUFFIX
     }
 
     /// Returns the changes to the tables that exist in version `from`. Version 5 changed only the order index of a new
