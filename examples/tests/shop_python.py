@@ -15,6 +15,7 @@ PYTHON = Language(
         lint=[
             *projects.lint_python("examples/python", "examples/tests", "examples/idempotency/order.py"),
             *projects.run_ruff("examples/migrations"),
+            ["rubocop", "--cache=false", str(projects.ROOT / "examples/migrations/rails")],
         ],
         package=PACKAGE,
     ),

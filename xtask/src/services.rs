@@ -23,7 +23,7 @@ mod database;
 pub mod host;
 mod kafka;
 mod maven;
-mod postgres;
+pub mod postgres;
 mod probe;
 pub mod process;
 pub mod program;

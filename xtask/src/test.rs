@@ -12,6 +12,7 @@ mod listing;
 mod needs;
 mod options;
 mod pytest;
+mod rails;
 mod runner;
 pub mod scratch;
 mod selection;
@@ -256,6 +257,10 @@ impl Run {
             }
             if is_needed("Chromium") {
                 install_chromium()?;
+            }
+            if is_needed("Rails") {
+                let client_programs = rails::prepare(site)?;
+                servers.variables.insert(rails::VARIABLE.into(), client_programs.display().to_string());
             }
             if is_needed("toolchains") {
                 servers.variables.insert(languages::VARIABLE.into(), languages::ready(&mut warnings));

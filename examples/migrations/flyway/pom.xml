@@ -12,6 +12,8 @@
         <configuration>
           <locations><location>filesystem:sql</location></locations>
           <failOnMissingLocations>true</failOnMissingLocations>
+          <baselineOnMigrate>true</baselineOnMigrate>
+          <baselineVersion>0</baselineVersion>
         </configuration>
         <dependencies>
           <dependency>
@@ -23,6 +25,16 @@
             <groupId>org.postgresql</groupId>
             <artifactId>postgresql</artifactId>
             <version>42.7.15</version>
+          </dependency>
+          <dependency>
+            <groupId>org.flywaydb</groupId>
+            <artifactId>flyway-mysql</artifactId>
+            <version>11.20.3</version>
+          </dependency>
+          <dependency>
+            <groupId>com.mysql</groupId>
+            <artifactId>mysql-connector-j</artifactId>
+            <version>9.7.0</version>
           </dependency>
         </dependencies>
       </plugin>

@@ -10,7 +10,8 @@ use super::process::until;
 use super::program::{self, Program};
 use super::site::{Site, WAL_LEVEL};
 
-const BIN: &str = "usr/lib/postgresql/17/bin";
+/// The folder of the programs, inside the unpacked package.
+pub const BIN: &str = "usr/lib/postgresql/17/bin";
 
 /// Roles other than `postgres` need a password, so that tests can check authentication.
 const ACCESS: &str = "\

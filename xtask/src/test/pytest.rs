@@ -46,6 +46,9 @@ impl Suite {
         // Debian's Node and Go are too old, so the suite only reports their absence.
         host::program("javac", &["default-jdk-headless"])?;
         host::program("mvn", &["maven"])?;
+        if self.step == Step::Examples {
+            host::program("rubocop", &["rubocop"])?;
+        }
         super::succeeds(&mut self.command("not servers"))
     }
 

@@ -6,6 +6,7 @@ use consign_testkit::process::isolated;
 
 use crate::harness::command::{run_command, run_without_config, set_up};
 use crate::harness::{Broker, Database, Deployment};
+use crate::manual::blocks;
 
 const GUIDE: &str = include_str!("../../../../docs/guides/migrations.md");
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/migrations");
@@ -176,6 +177,29 @@ async fn the_script_duplicates_no_index_of_migrate_on_postgres() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn the_move_of_the_guide_keeps_the_events_and_the_markers() {
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    deployment.run(CREATE_INVOICE).await;
+    write_billing_config(&deployment, "");
+    set_up(&deployment.config);
+    insert_order_event(&deployment, "outbox_event", "applied", 1).await;
+    assert_eq!(deliver(&deployment).await, ["1"]);
+    insert_order_event(&deployment, "outbox_event", "waiting", 2).await;
+    let (_, statements) = blocks(GUIDE).into_iter().find(|(_, code)| code.contains("SET SCHEMA")).unwrap();
+
+    deployment.sql().run(statements).await;
+    write_billing_config(&deployment, SEPARATE_SCHEMA);
+    deployment.sql().run(&print_script(&["postgres", "--schema", "consign"])).await;
+    insert_order_event(&deployment, "consign.outbox_event", "duplicate", 1).await;
+    insert_order_event(&deployment, "consign.outbox_event", "new", 3).await;
+
+    assert_eq!(deliver(&deployment).await, ["1", "2", "3"]);
+    let left = "SELECT tablename::text FROM pg_tables WHERE schemaname = 'public'";
+    assert_eq!(deployment.lines(left).await, ["invoice"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and PostgreSQL"]
 async fn an_exclusive_outbox_keeps_order_after_the_script_or_migrate_or_the_statement_of_the_manual() {
     let manual = include_str!("../../../../docs/reference/tables.md");
@@ -292,27 +316,53 @@ fn the_guide_quotes_the_tested_recipes() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL, MySQL, Python with pip, and Maven (--full)"]
-async fn after_each_recipe_neither_the_tool_nor_consign_wants_a_change() {
-    const SCHEMA: &str = "store.schema = 'consign, public'\n";
-    for (tool, database, keys) in [
-        ("alembic", Database::Postgres, SCHEMA),
-        ("alembic", Database::MySql, ""),
-        ("django", Database::Postgres, SCHEMA),
-        ("flyway", Database::Postgres, SCHEMA),
-    ] {
+/// Follows a recipe on an empty database, and on one that has the tables of a quick start. The recipe checks that
+/// its tool wants no further change, and writes an event for order 1.
+async fn assert_recipe_delivers(tool: &str, database: Database) {
+    let keys = if database == Database::Postgres { SEPARATE_SCHEMA } else { "" };
+    for follows_quick_start in [false, true] {
         let deployment = Deployment::new(database, Broker::Embedded).await;
+        let url = deployment.store_url();
+        if follows_quick_start {
+            let mut init = vec!["init", "--database", &url, "--push-to", "http://127.0.0.1:8000/", "--yes"];
+            if database == Database::Postgres {
+                init.extend(["--schema", "consign"]);
+            }
+            run_command(&init, &deployment.config).assert_success();
+            run_command(&["migrate"], &deployment.config).assert_success();
+        }
         let mut recipe = isolated(format!("{EXAMPLES}/run"));
-        recipe
-            .arg(tool)
-            .env("CONSIGN", env!("CARGO_BIN_EXE_consign"))
-            .env("DATABASE_URL", deployment.store_url());
+        recipe.arg(tool).env("CONSIGN", env!("CARGO_BIN_EXE_consign")).env("DATABASE_URL", &url);
 
         let output = recipe.output().unwrap();
 
+        let case = format!("{tool} on {database:?}, after the quick start: {follows_quick_start}");
         let log = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert!(output.status.success(), "{tool} on {database:?}: {log}");
+        assert!(output.status.success(), "{case}: {log}");
         assert_complete(&deployment, keys);
+        deployment.run(CREATE_INVOICE).await;
+        write_billing_config(&deployment, keys);
+        assert_eq!(deliver(&deployment).await, ["1"], "{case}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, MySQL and Python with pip (--full)"]
+async fn the_recipes_for_alembic_and_django_work_with_and_without_the_quick_start() {
+    assert_recipe_delivers("alembic", Database::Postgres).await;
+    assert_recipe_delivers("alembic", Database::MySql).await;
+    assert_recipe_delivers("django", Database::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, MySQL and Maven (--full)"]
+async fn the_recipe_for_flyway_works_with_and_without_the_quick_start() {
+    assert_recipe_delivers("flyway", Database::Postgres).await;
+    assert_recipe_delivers("flyway", Database::MySql).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Rails (--full)"]
+async fn the_recipe_for_rails_works_with_and_without_the_quick_start() {
+    assert_recipe_delivers("rails", Database::Postgres).await;
 }

@@ -1,0 +1,6 @@
+AllCops:
+  NewCops: disable
+  SuggestExtensions: false
+# The guide explains these classes.
+Style/Documentation:
+  Enabled: false
