@@ -7,14 +7,15 @@ from consign_outbox.sqlalchemy import Inbox, emit
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
-inbox = Inbox("app", create_engine(os.environ["DATABASE_URL"]), joins="explicit")
+inbox = Inbox("app", create_engine(os.environ["DATABASE_URL"]), schema="consign", joins="explicit")
 app = inbox.asgi(Path("webhook.key").read_text())
 
 
 @inbox.handler("OrderPaid")
 def fan_out(db: Session, order: dict[str, int]) -> None:
     for listener in ("invoice", "shipment"):
-        emit(db, f"OrderPaid.{listener}", order, aggregate_type=listener, aggregate_id=order["orderId"])
+        event_type = f"OrderPaid.{listener}"
+        emit(db, event_type, order, aggregate_type=listener, aggregate_id=order["orderId"], schema="consign")
 
 
 @inbox.handler("OrderPaid.invoice")

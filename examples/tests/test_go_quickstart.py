@@ -54,7 +54,7 @@ def test_go_quick_start_bills_the_sale(database: Database, tmp_path: Path) -> No
                 run(command)
 
         processes.until("the invoice", lambda: run(show), "100\n")
-        unsent = "SELECT status FROM outbox_event WHERE status <> 'SENT'"
+        unsent = "SELECT status FROM consign.outbox_event WHERE status <> 'SENT'"
         processes.until("the end of the push", lambda: database.rows(unsent), [])
 
         processes.kill_all()

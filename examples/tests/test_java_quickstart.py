@@ -47,6 +47,10 @@ def test_each_sale_gets_one_invoice(database: Database, tmp_path: Path) -> None:
         section = (ROOT / "docs/guides/java.md").read_text().split("\n## Quick start\n")[1].split("\n## ")[0]
         # Only the port changes, so that test runs can share a machine.
         section = section.replace("8000", str(port))
+        if not database.is_mysql:
+            # The page asks for these two changes on PostgreSQL.
+            section = section.replace("#consign.schema=", "consign.schema=")
+            section = section.replace("consign init ", "consign init --schema consign ")
         for name, content in FILE.findall(section):
             (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / name).write_text(content)
@@ -58,14 +62,14 @@ def test_each_sale_gets_one_invoice(database: Database, tmp_path: Path) -> None:
         start(service)
         processes.until("the build", (tmp_path / "target/classes/sales/Sales.class").exists)
         processes.until("the service", lambda: is_listening(port))
-        schema = "DATABASE()" if database.is_mysql else "current_schema()"
-        outbox = f"table_schema = {schema} AND table_name = 'outbox_event'"
+        schema = database.url.database if database.is_mysql else "consign"
+        outbox = f"table_schema = '{schema}' AND table_name = 'outbox_event'"
         tables = f"SELECT 1 FROM information_schema.tables WHERE {outbox}"
         processes.until("consign's tables", lambda: database.rows(tables), [(1,)])
         run(sell)
 
         processes.until("the invoice", lambda: run(show), invoices)
-        unsent = "SELECT status FROM outbox_event WHERE status <> 'SENT'"
+        unsent = f"SELECT status FROM {schema}.outbox_event WHERE status <> 'SENT'"
         processes.until("the end of the push", lambda: database.rows(unsent), [])
 
         terminals.close()

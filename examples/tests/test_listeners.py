@@ -41,9 +41,9 @@ OWN_TABLE = Recipe(
     "fan_out",
     PUSH_GUIDE,
     tables=[],
-    insert="""INSERT INTO outbox_event (event_id, event_type, aggregate_id, payload)
+    insert="""INSERT INTO consign.outbox_event (event_id, event_type, aggregate_id, payload)
               VALUES (gen_random_uuid(), 'OrderPaid', '{}', '{}')""",
-    pending="SELECT DISTINCT event_type FROM outbox_event WHERE status <> 'SENT'",
+    pending="SELECT DISTINCT event_type FROM consign.outbox_event WHERE status <> 'SENT'",
 )
 SOURCE_TABLE = Recipe(
     "listeners",

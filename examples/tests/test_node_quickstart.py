@@ -48,7 +48,7 @@ def test_node_quick_start_bills_the_sale(database: Database, installs: bool, tmp
         cleanup.callback(kill_group, shell)
 
         assert shell.wait(timeout=600) == 0
-        unsent = "SELECT status FROM outbox_event WHERE status <> 'SENT'"
+        unsent = "SELECT status FROM consign.outbox_event WHERE status <> 'SENT'"
         Processes().until("the invoice", lambda: database.rows("SELECT * FROM invoice"), [(1, 100)])
         Processes().until("the end of the push", lambda: database.rows(unsent), [])
 

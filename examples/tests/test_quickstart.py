@@ -1,4 +1,4 @@
-"""Runs the quick start of the Python guide as it is printed."""
+"""Runs the quick start of the Python guide as it is printed, and on MySQL without the schema."""
 
 import os
 import re
@@ -34,7 +34,7 @@ def test_each_sale_gets_one_invoice(database: Database, installs: bool, tmp_path
     (tmp_path / "consign").symlink_to(ROOT)
     (programs / "consign").symlink_to(variable("BINARY"))
     for name, code in FILES:
-        (folder / name).write_text(code)
+        (folder / name).write_text(code.replace(', schema="consign"', "") if database.is_mysql else code)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CONSIGN_")}
     environment["CONSIGN__DASHBOARD__LISTEN"] = "127.0.0.1:0"
     environment["PATH"] = os.pathsep.join(
@@ -49,11 +49,14 @@ def test_each_sale_gets_one_invoice(database: Database, installs: bool, tmp_path
         script = script.replace(
             "postgresql+psycopg://app:secret@localhost/sales", sqlalchemy_url(database.url)
         )
+        if database.is_mysql:
+            script = script.replace(" --schema consign", "")
         shell = subprocess.Popen(["sh", "-ec", script], cwd=folder, env=environment, start_new_session=True)
         cleanup.callback(kill_group, shell)
 
         assert shell.wait(timeout=600) == 0
-        unsent = "SELECT status FROM outbox_event WHERE status <> 'SENT'"
+        outbox = "outbox_event" if database.is_mysql else "consign.outbox_event"
+        unsent = f"SELECT status FROM {outbox} WHERE status <> 'SENT'"
         Processes().until("the invoice", lambda: database.rows("SELECT * FROM invoice"), [(1, 100)])
         Processes().until("the end of the push", lambda: database.rows(unsent), [])
 

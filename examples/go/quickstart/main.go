@@ -57,7 +57,7 @@ func run(ctx context.Context, command string) error {
 	if err != nil {
 		return err
 	}
-	store := consign.NewStore(db, consign.Postgres)
+	store := consign.NewStore(db, consign.Postgres, consign.WithSchema("consign"))
 	switch command {
 	case "setup":
 		_, err := db.Exec("CREATE TABLE sale (id INT PRIMARY KEY, amount INT NOT NULL)")

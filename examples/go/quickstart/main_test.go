@@ -16,7 +16,7 @@ func TestCommittedSaleIsBilled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store := consign.NewStore(db, consign.Postgres)
+	store := consign.NewStore(db, consign.Postgres, consign.WithSchema("consign"))
 	go func() { log.Print(serve(store)) }()
 	sale := Sale{ID: int(rand.Int32()), Amount: 250}
 	if err := sell(t.Context(), store, sale); err != nil {

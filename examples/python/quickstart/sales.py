@@ -6,7 +6,7 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
 engine = create_engine(os.environ["DATABASE_URL"])
-inbox = Inbox("app", engine, joins="explicit")
+inbox = Inbox("app", engine, schema="consign", joins="explicit")
 app = inbox.asgi(Path("webhook.key").read_text())
 
 
@@ -19,7 +19,7 @@ def create_tables() -> None:
 def sell(**sale: int) -> None:
     with engine.begin() as db:  # both rows are stored, or neither
         db.execute(text("INSERT INTO sale VALUES (:id, :amount)"), sale)
-        emit(db, "Sold", sale, aggregate_id=sale["id"])
+        emit(db, "Sold", sale, aggregate_id=sale["id"], schema="consign")
 
 
 @inbox.handler("Sold", key="sale:{id}:sold")  # takes effect once per sale

@@ -6,7 +6,7 @@ import { Pool } from "pg";
 
 export const pool = new Pool({ connectionString: process.env.DATABASE_URL, allowExitOnIdle: true });
 pool.on("error", console.warn); // without a listener, losing an idle connection would end the process
-const store = pgStore(pool, { joins: "explicit" });
+const store = pgStore(pool, { schema: "consign", joins: "explicit" });
 
 interface Sale {
   id: number;
