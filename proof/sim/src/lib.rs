@@ -9,7 +9,7 @@
 //! - Source tables: `source` takes the place of the main simulation for a share of the seeds.
 //! - Smaller scenarios: [`transactions`] (check-backs), [`effects`] (one in-doubt HTTP call), [`provider`] (a
 //!   failing HTTP provider), [`handover`] (relays with different routes), [`offsets`] (a consumer group),
-//!   `verification` (lost messages), `progress` (a route that keeps failing).
+//!   `verification` (lost messages), `progress` (a route that keeps failing), `push` (a consumer's HTTP handlers).
 //! - Recording: [`log`], [`trace`], [`situation`] (coverage of rare situations), [`panics`].
 //! - Results: [`run`], [`report`], [`shrink`] (minimises a failure), [`render`] (prints a trace).
 //! - Mutation testing: [`guard`], and `mutants` behind the feature of the same name.
@@ -28,6 +28,7 @@ pub mod options;
 pub mod panics;
 mod progress;
 pub mod provider;
+mod push;
 pub mod queue;
 pub mod render;
 pub mod report;

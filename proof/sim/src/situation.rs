@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use crate::{inbox, source, world};
+use crate::{inbox, push, source, world};
 
 /// The name and description of a situation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,11 +18,16 @@ pub struct Entry {
 pub const GROUPS: [&[Entry]; 2] = [world::situations::SITUATIONS, inbox::situations::SITUATIONS];
 
 /// The length of [`GROUPS`] is part of its public type, so further lists are added here.
-const ALL_GROUPS: [&[Entry]; 4] =
-    [GROUPS[0], GROUPS[1], source::situations::SITUATIONS, world::order::SITUATIONS];
+const ALL_GROUPS: [&[Entry]; 5] = [
+    GROUPS[0],
+    GROUPS[1],
+    source::situations::SITUATIONS,
+    world::order::SITUATIONS,
+    push::situations::SITUATIONS,
+];
 
 /// Maximum number of situations.
-const SITUATIONS_MAX: usize = 192;
+const SITUATIONS_MAX: usize = 224;
 
 pub trait Situation: Copy {
     /// Returns the index of the situation across all groups.
@@ -78,6 +83,13 @@ impl Coverage {
     pub fn merge(&mut self, other: &Self) {
         for (sum, count) in self.0.iter_mut().zip(other.0) {
             *sum += count;
+        }
+    }
+
+    /// Adds the counts of one group of another run.
+    pub(crate) fn merge_group(&mut self, other: &Self, group: usize) {
+        for place in base(group)..base(group + 1) {
+            self.0[place] += other.0[place];
         }
     }
 

@@ -261,6 +261,20 @@ impl World {
 
     /// Runs the fault phase, continues until all work is finished, and then shuts down every relay.
     pub fn run(&mut self) {
+        // Pushes have their own table, from which no guard is ever missing.
+        if self.options.missing.is_none() {
+            self.run_pushes();
+        }
+        if self.passing() {
+            self.run_without_pushes();
+        }
+    }
+
+    pub(crate) fn run_pushes(&mut self) {
+        crate::push::run(self.options.seed, self.faults, &mut self.injections, &mut self.log);
+    }
+
+    pub(crate) fn run_without_pushes(&mut self) {
         crate::handover::run(self.options.seed, &mut self.log);
         crate::offsets::run(self.options.seed, &mut self.log);
         crate::verification::run(self.options.seed, &mut self.log);

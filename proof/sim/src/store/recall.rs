@@ -8,14 +8,15 @@ use super::{SimStore, Status};
 use crate::draw::Seeded;
 
 impl SimStore {
-    /// Runs the recall that `relay` needs, if any. The store keeps no error texts, so the caller supplies them by row.
+    /// Runs the recall that `relay` needs, if any, and returns the number of its rows. The store keeps no error texts, so
+    /// the caller supplies them by row.
     pub(crate) fn recall<'e>(
         &mut self,
         now: Monotonic,
         relay: &mut Relay<Seeded>,
         last_error: impl Fn(usize) -> Option<&'e String>,
-    ) {
-        let Some(recall) = poll_recall(relay, now) else { return };
+    ) -> usize {
+        let Some(recall) = poll_recall(relay, now) else { return 0 };
         let clock = self.clock(now);
         let is_recalled = |number: &usize| {
             let row = self.row(*number);
@@ -33,5 +34,6 @@ impl SimStore {
             self.row_mut(*number).available_at = clock;
         }
         finish_recall(relay, now, &recall, recalled.len().try_into().expect("a run has few rows"));
+        recalled.len()
     }
 }

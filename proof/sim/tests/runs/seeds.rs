@@ -34,6 +34,10 @@ fn every_seed_passes_and_a_long_range_reaches_every_rare_situation() {
     let missed: Vec<_> = report.missed().into_iter().map(|entry| entry.name).collect();
     assert!(report.passed(), "situations not reached: {missed:?}");
     assert!(seeds != SEEDS || !missed.contains(&"source-batches-grew"), "no seed had a large backlog");
+    assert!(
+        seeds != SEEDS || !missed.contains(&"push-handler-outlived-request"),
+        "no seed had a slow handler"
+    );
 }
 
 #[test]

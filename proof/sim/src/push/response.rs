@@ -1,0 +1,125 @@
+//! The ways in which a push can end, and the outcome that the HTTP adapter reports for each.
+//!
+//! This follows `interpret` in `broker/src/http/rules.rs`. The simulator cannot call it, because it depends only on `core`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
+use consign_core::event::Event;
+use consign_core::internal::RETRY_LATER_REMARK;
+use consign_core::outcome::{Outcome, Proof, UnknownReason, answer_reason};
+use consign_core::route::DestinationName;
+
+use crate::broker;
+
+use super::scenario::CONSUMER;
+
+/// The `Retry-After` with which a client package reports a locked marker.
+const LOCKED_MARKER_DELAY: Duration = Duration::from_secs(15);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Response {
+    /// 204, for an applied event or a duplicate.
+    Accepted,
+    /// 422.
+    Rejected,
+    /// A plain 500.
+    Error,
+    /// 500 with the `Retry-After` that the handler has asked for.
+    RetryLater(Duration),
+    /// 500 with `Retry-After`, because another handler of the event is still running.
+    MarkerLocked,
+    /// 429, with or without `Retry-After`.
+    RateLimited(Option<Duration>),
+    /// 503 with `Retry-After`.
+    Unavailable(Duration),
+    /// 502.
+    BadGateway,
+    /// The connection was refused.
+    NotSent,
+    /// The connection broke after the request was sent.
+    ConnectionLost,
+    TimedOut,
+}
+
+impl Response {
+    /// Returns the delay that the endpoint has asked for. A 429 without `Retry-After` leaves the length to the relay.
+    pub fn requested_wait(self) -> Option<Duration> {
+        match self {
+            Self::RetryLater(delay) | Self::Unavailable(delay) => Some(delay),
+            Self::MarkerLocked => Some(LOCKED_MARKER_DELAY),
+            Self::RateLimited(delay) => Some(delay.unwrap_or_default()),
+            Self::Accepted
+            | Self::Rejected
+            | Self::Error
+            | Self::BadGateway
+            | Self::NotSent
+            | Self::ConnectionLost
+            | Self::TimedOut => None,
+        }
+    }
+
+    /// Returns whether this is a failure that the event may have caused.
+    pub fn may_be_attempt(self) -> bool {
+        !matches!(self, Self::Accepted | Self::NotSent) && self.requested_wait().is_none()
+    }
+
+    /// Returns the response as it appears in traces.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Accepted => "gets 204",
+            Self::Rejected => "gets 422",
+            Self::Error => "gets 500",
+            Self::RetryLater(_) => "gets 500, retry later",
+            Self::MarkerLocked => "gets 500, marker locked",
+            Self::RateLimited(_) => "gets 429",
+            Self::Unavailable(_) => "gets 503",
+            Self::BadGateway => "gets 502",
+            Self::NotSent => "cannot connect",
+            Self::ConnectionLost => "loses the connection",
+            Self::TimedOut => "times out",
+        }
+    }
+
+    pub fn outcome(self, event: &Arc<Event>) -> Outcome {
+        let reason = |status| answer_reason(status, "", b"");
+        let inconclusive = |status| Outcome::Unknown(UnknownReason::Inconclusive(reason(status)));
+        let retry_later = |body| Outcome::Doubtful {
+            reason: answer_reason(500, RETRY_LATER_REMARK, body),
+            again: self.requested_wait(),
+        };
+        let ending = |status, verdict| {
+            Arc::new(Ending {
+                event: Arc::clone(event),
+                destination: DestinationName::new(CONSUMER),
+                key: event.id.to_string(),
+                answer: Answer { status: Some(status), ..Answer::bare(verdict, LearntBy::Answer) },
+                conclusive: verdict == Verdict::Confirmed,
+                harmless: true,
+            })
+        };
+
+        match self {
+            Self::Accepted => Outcome::Confirmed(Proof::Answered(ending(204, Verdict::Confirmed))),
+            Self::Rejected => Outcome::Declined {
+                reason: reason(422),
+                ending: ending(422, Verdict::Rejected),
+                for_good: false,
+            },
+            Self::Error => inconclusive(500),
+            Self::RetryLater(_) => retry_later(b""),
+            Self::MarkerLocked => {
+                retry_later(b"the marker is locked: an earlier attempt may still be running")
+            }
+            Self::RateLimited(retry_after) => Outcome::Refused { reason: reason(429), retry_after },
+            Self::Unavailable(delay) => {
+                Outcome::Unknown(UnknownReason::Answered { status: 503, retry_after: Some(delay) })
+            }
+            Self::BadGateway => inconclusive(502),
+            Self::NotSent => broker::not_connected(),
+            Self::ConnectionLost => broker::connection_lost(),
+            Self::TimedOut => broker::timed_out(),
+        }
+    }
+}

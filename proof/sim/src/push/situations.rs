@@ -1,0 +1,30 @@
+//! The rare situations that runs with pushes must reach.
+
+/// The position of this list in `situation.rs`.
+pub(super) const GROUP: usize = 4;
+
+crate::situations! {
+    4,
+    HandlersAboveLimit "push-handlers-above-limit" "More handlers ran than the limit, because a push that timed out had freed its slot.",
+    HandlerOutlivedRequest "push-handler-outlived-request" "A handler answered after its push had timed out.",
+    HandlerOutlivedRelay "push-handler-outlived-relay" "A handler ended after its relay had crashed or stopped.",
+    MarkerLocked "push-marker-locked" "A push found its marker locked by a handler that was still running.",
+    Duplicate "push-duplicate" "A push found its marker committed, and ran no handler.",
+    RetryLater "push-retry-later" "A handler asked for a later retry of its event.",
+    TypePaused "push-type-paused" "A push started while another type was paused by a 429 or a 503.",
+    EndpointPaused "push-endpoint-paused" "A 503 paused the endpoint, because all of several types were paused.",
+    RunOfFailures "push-run-of-failures" "Five failures in a row delayed the queued events of their type.",
+    LastSlot "push-last-slot" "A type without a running push took the last slot.",
+    FewestFirst "push-fewest-first" "A push went ahead of an older event whose type had more running pushes.",
+    RetryFirst "push-retry-first" "A retry went ahead of an untried event of its type.",
+    PassedReturnedEvent "push-passed-returned-event" "A push passed an untried earlier event of its aggregate and type, which had gone back to the table and was claimed behind it.",
+    Postponed "push-postponed" "An event was postponed, because its type was too slow to start it within the lease.",
+    Recalled "push-recalled" "A recall made a postponed push due early.",
+    UncountedFailure "push-failure-not-counted" "A failure was no attempt, because no other push had succeeded.",
+    DeadByDefault "push-dead-by-default" "A failing push became a dead letter without an `attempts_max` of the user.",
+    DeadByLimit "push-dead-by-limit" "A failing push became a dead letter at the user's `attempts_max`.",
+    HealthyDeadByLimit "push-healthy-dead-by-limit" "The user's `attempts_max` made a dead letter of an event that would have succeeded later.",
+    DeadByRejection "push-rejected" "A push became a dead letter, because its handler answered 422 to a retry.",
+    FollowedItsAggregate "push-followed-its-aggregate" "In ordered mode, an event was pushed after an earlier one of its aggregate had needed a retry.",
+    Fenced "push-fenced" "The result of a push was not recorded, because its relay had lost the lease.",
+}
