@@ -10,10 +10,23 @@ use consign_core::safeguard::{Safeguard, remove};
 use crate::guard::StoreGuard;
 use crate::options::{Cut, Options};
 use crate::report::{joined, quoted};
-use crate::run::run_options;
+use crate::run::run_world;
+use crate::world::World;
 
 /// Number of seeds within which a mutant must be caught.
 pub const SEEDS_MAX: u64 = 10_000;
+
+/// The safeguards that the scenario of pushes must also detect by itself.
+const OF_PUSHES: [Safeguard; 8] = [
+    Safeguard::MinimumAge,
+    Safeguard::UntriedProbe,
+    Safeguard::StrikeCounts,
+    Safeguard::StrikeNeedsSuccess,
+    Safeguard::DeclineIsFinal,
+    Safeguard::RetryPause,
+    Safeguard::Chain,
+    Safeguard::ChainGoesBack,
+];
 
 /// A guard that can be disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,15 +96,21 @@ pub fn run_mutants(seeds: u64, threads: usize) -> Vec<Verdict> {
     map_in_parallel(&Mutant::all(), threads, |mutant| run_mutant(*mutant, seeds))
 }
 
-/// Like [`run_mutants`], and also disables each safeguard of source tables.
+/// Like [`run_mutants`], and also disables each safeguard of source tables, and some safeguards for pushes alone.
 #[doc(hidden)]
 pub fn run_all_mutants(seeds: u64, threads: usize) -> Vec<Finding> {
     let mut findings: Vec<Finding> = run_mutants(seeds, threads).iter().map(Finding::from).collect();
     findings.extend(map_in_parallel(SourceSafeguard::ALL, threads, |safeguard| {
         SourceSafeguard::remove(Some(*safeguard));
-        let caught = first_violation(seeds, None, Options::has_source_table);
+        let caught = first_violation(seeds, None, Options::has_source_table, World::run_without_pushes);
         SourceSafeguard::remove(None);
         Finding { name: safeguard.name(), place: "engine", caught }
+    }));
+    findings.extend(map_in_parallel(&OF_PUSHES, threads, |safeguard| {
+        remove(Some(*safeguard));
+        let caught = first_violation(seeds, None, |_| true, World::run_pushes);
+        remove(None);
+        Finding { name: safeguard.name(), place: "push", caught }
     }));
     findings
 }
@@ -121,7 +140,8 @@ fn run_mutant(mutant: Mutant, seeds: u64) -> Verdict {
         }
         Mutant::Store(guard) => Some(guard),
     };
-    let caught = first_violation(seeds, missing, |_| true);
+    // Pushes would detect some mutants first, and so hide a gap in the other scenarios.
+    let caught = first_violation(seeds, missing, |_| true, World::run_without_pushes);
     remove(None);
     Verdict { mutant, caught }
 }
@@ -131,11 +151,12 @@ fn first_violation(
     seeds: u64,
     missing: Option<StoreGuard>,
     is_relevant: impl Fn(&Options) -> bool,
+    run: fn(&mut World),
 ) -> Option<(u64, &'static str)> {
     (0..seeds).map(|seed| Options { missing, ..Options::draw(seed) }).filter(is_relevant).find_map(
         |options| {
             let count = options.seed + 1;
-            Some((count, run_options(options, Cut::default(), false).violation?.invariant))
+            Some((count, run_world(options, Cut::default(), false, run).violation?.invariant))
         },
     )
 }

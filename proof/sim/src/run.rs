@@ -36,7 +36,7 @@ pub fn run_options(options: Options, cut: Cut, keep: bool) -> Outcome {
     run_world(options, cut, keep, World::run)
 }
 
-fn run_world(options: Options, cut: Cut, keep: bool, run: impl FnOnce(&mut World)) -> Outcome {
+pub(crate) fn run_world(options: Options, cut: Cut, keep: bool, run: impl FnOnce(&mut World)) -> Outcome {
     let seed = options.seed;
     let mut world = World::new(options, cut, keep);
     let panic = caught(|| run(&mut world));
