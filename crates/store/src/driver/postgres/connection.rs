@@ -206,9 +206,10 @@ impl Database {
     }
 }
 
-/// Returns the host, or `None` for a Unix socket.
-fn tcp_host(address: &PgConnectOptions) -> Option<&str> {
-    Some(address.get_host()).filter(|host| address.get_socket().is_none() && !host.starts_with('/'))
+/// Returns the host without the brackets of an IPv6 address, or `None` for a Unix socket.
+pub(super) fn tcp_host(address: &PgConnectOptions) -> Option<&str> {
+    Some(address.get_host().trim_matches(['[', ']']))
+        .filter(|host| address.get_socket().is_none() && !host.starts_with('/'))
 }
 
 /// Returns the setting that ends a transaction whose client is silent, which releases its locks.
@@ -422,5 +423,21 @@ impl Driver for Database {
 
     fn exposure(&self) -> Option<Finding> {
         self.transport().exposure_finding(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_ipv6_loopback_address_counts_as_this_machine() {
+        let is_exposed = |host: &str| {
+            let database = Database::open(&Options::new(format!("postgres://app@{host}/x?sslmode=disable")));
+            database.unwrap().transport().exposure_finding(None).is_some()
+        };
+
+        assert!(!is_exposed("[::1]"));
+        assert!(is_exposed("[2001:db8::1]"));
     }
 }
