@@ -83,6 +83,10 @@ pub(super) fn with_tls_advice(error: StoreError) -> StoreError {
         ": the server's certificate (its ssl_cert file), or the client certificate if [store] names one, is an X.509 version 1 \
          certificate, which consign cannot use even without verification. Replace it with a version 3 certificate (one with \
          extensions, such as subjectAltName), or write tls = \"off\" in [store] to connect without encryption"
+    } else if text.contains("CaUsedAsEndEntity") {
+        // OpenSSL accepts such a certificate, so the application may well connect to the same server.
+        ": the server's certificate is marked as a certificate authority, as `openssl req -x509` does by default, so consign \
+         cannot verify it. Replace it with one that has basicConstraints = CA:FALSE and a subjectAltName with the host name"
     } else if text.contains("invalid peer certificate") {
         ": connect with a host name that is in the server's certificate, and set tls_ca_file to the \
          authority that signed it"
@@ -126,6 +130,16 @@ mod tests {
         for words in ["X.509 version 1", "ssl_cert", "version 3", "tls = \"off\""] {
             assert!(text.contains(words), "{text}");
         }
+        assert!(!text.contains("tls_ca_file"), "{text}");
+    }
+
+    #[test]
+    fn the_error_for_an_authority_as_the_servers_certificate_names_the_extensions() {
+        let error = "invalid peer certificate: Other(OtherError(CaUsedAsEndEntity))";
+
+        let text = with_tls_advice(StoreError::Unavailable(error.into())).to_string();
+
+        assert!(text.contains("CA:FALSE") && text.contains("subjectAltName"), "{text}");
         assert!(!text.contains("tls_ca_file"), "{text}");
     }
 
