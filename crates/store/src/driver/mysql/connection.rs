@@ -230,7 +230,7 @@ impl Database {
         let Options { connections_max, connect_timeout, unit_timeout, .. } = *options;
         let sessions = Sessions::new(unit_timeout);
         let password = options.password.as_deref();
-        let connector = Connector::new(sessions, address, password, connect_timeout);
+        let connector = Connector::new(sessions, with_utf8mb4(address), password, connect_timeout);
         Self {
             pools: Arc::new(Pools::new(connector, &ServerLogin::unbounded(), connections_max, unit_timeout)),
             time_zone: options.time_zone.clone(),
@@ -255,6 +255,23 @@ impl Database {
 
     pub(super) fn transport(&self) -> Transport<'_> {
         transport(&self.pools.connector.address, self.tls_disabled_on_purpose)
+    }
+}
+
+/// Makes sessions use `utf8mb4`. sqlx always sends and expects UTF-8, so with any other character set the server would
+/// replace or misread characters, such as an emoji under `utf8`.
+fn with_utf8mb4(address: MySqlConnectOptions) -> MySqlConnectOptions {
+    let collation = address.get_collation().map(str::to_ascii_lowercase);
+    let address = address.charset("utf8mb4");
+
+    // The server rejects a collation of another character set, and sqlx cannot unset one. MariaDB's `uca1400_`
+    // collations fit every Unicode character set.
+    match collation {
+        None => address,
+        Some(name) if name.starts_with("utf8mb4_") || name.starts_with("uca1400_") => address,
+        Some(name) if name == "binary" || name.ends_with("_bin") => address.collation("utf8mb4_bin"),
+        Some(name) if name.ends_with("_unicode_ci") => address.collation("utf8mb4_unicode_ci"),
+        Some(_) => address.collation("utf8mb4_general_ci"),
     }
 }
 

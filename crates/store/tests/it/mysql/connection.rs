@@ -9,7 +9,7 @@ use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
 use consign_store::mysql::{Database, Encryption, Inbox, Options, PayloadColumn};
-use sqlx::{AssertSqlSafe, Row, raw_sql};
+use sqlx::{AssertSqlSafe, MySqlPool, Row, raw_sql};
 
 use crate::deliveries::mark;
 use crate::mysql::server::{Bench, PATIENCE, Server, claim, dead, released, request, settle};
@@ -18,6 +18,7 @@ use crate::site::{Place, Site, inbox_on};
 
 on_both_servers!(
     sessions_are_read_committed_strict_and_in_the_servers_zone,
+    sessions_use_utf8mb4_whatever_the_url_or_the_applications_pool_says,
     a_read_only_error_replaces_all_pooled_connections,
     an_idle_connection_closed_by_the_server_is_replaced_without_an_error,
     a_killed_connection_fails_at_most_one_transaction,
@@ -62,6 +63,30 @@ async fn sessions_are_read_committed_strict_and_in_the_servers_zone(server: Serv
 
     let text: String = row.try_get_unchecked(0).expect("text");
     assert_eq!(text, "READ-COMMITTED|1|1|2|1|1");
+}
+
+async fn sessions_use_utf8mb4_whatever_the_url_or_the_applications_pool_says(server: Server) {
+    const SESSION: &str = "SELECT CONCAT_WS('|', CONVERT(X'F09F918D' USING utf8mb4), CHAR_LENGTH('好👍'), @@collation_connection)";
+    let bench = Bench::new(server).await;
+
+    for (query, collation) in [
+        ("charset=utf8", "utf8mb4_"),
+        ("charset=gbk&collation=gbk_chinese_ci", "utf8mb4_general_ci"),
+        ("charset=latin1&collation=latin1_bin", "utf8mb4_bin"),
+        ("charset=utf8&collation=utf8_unicode_ci", "utf8mb4_unicode_ci"),
+        ("collation=utf8mb4_swedish_ci", "utf8mb4_swedish_ci"),
+    ] {
+        let url = format!("{}?ssl-mode=disabled&{query}", bench.url());
+        let beside = Database::beside(&MySqlPool::connect_lazy(&url).expect("a valid URL"));
+        let opened = Database::open(&Options { url, ..bench.options() }).expect("valid options");
+
+        for database in [opened, beside] {
+            let row = raw_sql(SESSION).fetch_one(database.pool()).await.expect(query);
+
+            let text: String = row.try_get_unchecked(0).expect("text");
+            assert!(text.starts_with(&format!("👍|2|{collation}")), "{query}: {text}");
+        }
+    }
 }
 
 /// `brettwooldridge/HikariCP#1971`: after a failover, connections to the old primary look healthy but cannot
