@@ -133,7 +133,8 @@ sections! {
         /// `mysql://user@host:3306/database` for MySQL and MariaDB, or `sqlite:file.db`.
         /// [JDBC and SQLAlchemy URLs](#jdbc-and-sqlalchemy-urls) work too. Default: the variable
         /// `DATABASE_URL`. Instead of `tls`, a MySQL URL can set `?ssl-mode=` to `disabled`, `required`,
-        /// `verify_ca` or `verify_identity`.
+        /// `verify_ca` or `verify_identity`, or use the
+        /// [TLS parameters of your driver](../guides/mysql.md#tls-parameters).
         pub url: Option<String>,
         /// A file with the password, instead of a password in the URL.
         pub password_file: Option<String>,

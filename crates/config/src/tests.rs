@@ -18,6 +18,7 @@ mod guards;
 mod http;
 mod kafka;
 mod limits;
+mod mysql;
 mod postgres;
 mod push;
 mod rabbitmq;

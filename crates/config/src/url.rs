@@ -4,6 +4,7 @@ use std::fmt::{self, Write};
 use std::net::Ipv6Addr;
 
 use consign_socket::url::{self, Malformed, encode};
+use consign_store::mysql::internal::translate_tls;
 
 use crate::connection::secret::Secret;
 
@@ -42,7 +43,7 @@ pub enum InvalidUrl {
     Placeholder,
     /// The environment lacks the named variable.
     Unset(String),
-    /// A JDBC or SQLAlchemy URL cannot be translated, for the given reason.
+    /// The parameters of another driver cannot be translated, for the given reason.
     Dialect(String),
 }
 
@@ -73,7 +74,7 @@ impl fmt::Display for InvalidUrl {
 impl ConnectionUrl {
     /// Parses a URL, and looks up each `${NAME}` with `variable`. A value is inserted literally, without
     /// decoding. If the text is only `${NAME}`, the variable holds the whole URL. A database URL in the
-    /// spelling of JDBC or SQLAlchemy is translated.
+    /// spelling of JDBC or SQLAlchemy is translated, and so are the TLS parameters of other MySQL drivers.
     pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidUrl> {
         if let Some(name) = whole_placeholder(text) {
             let text = variable(name).ok_or_else(|| InvalidUrl::Unset(name.into()))?;
@@ -130,6 +131,9 @@ impl ConnectionUrl {
 
         if native.is_some() {
             dialect::translate(&mut url).map_err(InvalidUrl::Dialect)?;
+        }
+        if matches!(url.scheme.as_str(), "mysql" | "mariadb") {
+            translate_tls(&url.scheme, &mut url.query).map_err(InvalidUrl::Dialect)?;
         }
         if url.is_postgres() {
             // libpq allows a socket's directory as the host, and the password in the query. Move the directory into

@@ -1,9 +1,10 @@
-//! Connections to servers whose addresses, certificates or free connections change.
+//! Connections to servers whose addresses, certificates or free connections change, and the parameters of their URLs.
 
 mod addresses;
 mod limits;
 mod renewal;
 mod switchover;
+mod urls;
 
 use std::ops::RangeInclusive;
 use std::path::PathBuf;

@@ -34,7 +34,7 @@ struct UrlSyntax {
 const MYSQL: UrlSyntax = UrlSyntax {
     example: "mysql://user@host:3306/database",
     keys: &MYSQL_KEYS,
-    listed: 9,
+    listed: 7,
     mode: "ssl-mode",
     off: "disabled",
     verified: "verify_identity",
@@ -194,6 +194,15 @@ fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax
                 "the time zone in the URL's options has no effect, because the driver overrides it with UTC",
                 "remove it, and set time_zone in [store]",
             ));
+        } else if matches!(name.as_str(), "time-zone" | "timezone") {
+            checker.add_finding(Finding::warning(
+                "url-time-zone",
+                key,
+                format!(
+                    "the URL's query parameter {name:?} has no effect on the time zone of consign's sessions"
+                ),
+                "remove it, and set time_zone in [store]",
+            ));
         } else if name == "statement-cache-capacity" && value.parse::<usize>().is_err() {
             checker.reject(key, "statement-cache-capacity in the URL must be a whole number");
         } else if (syntax.files.contains(&name.as_str())
@@ -208,6 +217,7 @@ fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax
 fn suggest_replacement(name: &str, UrlSyntax { keys, listed, mode, verified, .. }: &UrlSyntax) -> String {
     let name = name.to_ascii_lowercase().replace('_', "-");
     match nearest_name(&name, keys.iter().copied()) {
+        Some("time-zone" | "timezone") => "remove it, and set time_zone in [store]".into(),
         Some(near) => format!("write {near}, or remove it"),
         None if name.contains("ssl") || name.contains("tls") => {
             format!("write tls = \"verified\" in [store] instead, or {mode}={verified} in the url")

@@ -15,17 +15,17 @@ fn url_of(keys: &str) -> String {
     config.store.database.server_url().unwrap().expose()
 }
 
-/// The driver ignores unknown parameters, so `?ssl_mode=verify_identity` verifies nothing. Such configs
-/// still load.
+/// The driver ignores unknown parameters, so `?ssl_mode=disabled` disables nothing. Such configs still load.
 #[test]
 fn unknown_query_parameters_are_reported_with_a_replacement() {
     let findings =
         |query: &str| read(&store(&format!("url = \"mysql://app@db/x?{query}\""))).unwrap().findings;
     for (query, name, fix) in [
-        ("ssl_mode=required", "\"ssl_mode\"", "write ssl-mode, or"),
-        ("sslMode=VERIFY_CA", "\"sslMode\"", "write sslmode, or"),
+        ("ssl_mode=disabled", "\"ssl_mode\"", "write ssl-mode, or"),
+        ("sslMode=PREFERRED", "\"sslMode\"", "write sslmode, or"),
         ("useSSL=true", "\"useSSL\"", "tls = \"verified\""),
         ("serverTimezone=UTC", "\"serverTimezone\"", "supported parameters are ssl-mode, "),
+        ("time_zone=UTC", "\"time_zone\"", "set time_zone in [store]"),
         ("p@ss=w0rd", "an unknown query parameter", "%3F"),
     ] {
         let found = findings(query);
@@ -38,8 +38,8 @@ fn unknown_query_parameters_are_reported_with_a_replacement() {
         );
         assert!(text.contains(name) && advice.contains(fix) && !text.contains("ss="), "{text}: {advice}");
     }
-    assert_eq!(findings("ssl-mode=VERIFY_IDENTITY&sslca=/ca.pem&charset=utf8mb4&timezone=%2B08:00"), []);
-    let rejected = error_messages(&store("url = \"mysql://db/x?ssl-mode=verify-identity\""));
+    assert_eq!(findings("ssl-mode=VERIFY_IDENTITY&sslca=/ca.pem&charset=utf8mb4"), []);
+    let rejected = error_messages(&store("url = \"mysql://db/x?ssl-mode=verified\""));
     assert!(matches!(&rejected[..], [only] if only.contains("use one of disabled, ")), "{rejected:?}");
 }
 

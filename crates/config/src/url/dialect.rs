@@ -1,27 +1,31 @@
 //! Translates database URLs as JDBC and SQLAlchemy write them.
 //!
 //! Users can then copy the URL of their application. [`without_driver`] corrects the scheme before the URL is
-//! parsed, and [`translate`] converts its query afterwards.
+//! parsed, and [`translate`] converts its query afterwards. The TLS parameters that any MySQL URL may have are left to
+//! the store's `translate_tls`, which runs last.
 
+use consign_store::mysql::internal::{explain_unsupported, is_tls_name, strengthens_tls};
 use consign_store::postgres;
 
 use super::{ConnectionUrl, Secret};
 
-/// The query parameters that the MySQL driver supports. The last five are alternative spellings without a hyphen.
-pub const MYSQL_KEYS: [&str; 14] = [
+/// The known query parameters of a MySQL URL. Error messages list the first seven.
+pub const MYSQL_KEYS: [&str; 15] = [
     "ssl-mode",
     "ssl-ca",
     "ssl-cert",
     "ssl-key",
-    "charset",
     "collation",
     "socket",
-    "time-zone",
     "statement-cache-capacity",
     "sslmode",
     "sslca",
     "sslcert",
     "sslkey",
+    "tls-sni-servername",
+    // These have no effect, because consign sets the session's character set and time zone itself.
+    "charset",
+    "time-zone",
     "timezone",
 ];
 /// From the weakest to the strictest.
@@ -36,9 +40,6 @@ const IGNORED: &str = "allowmultiqueries allowpublickeyretrieval autoreconnect c
     rewritebatchedstatements servertimezone sockettimeout stringtype targetservertype tcpkeepalive \
     tinyint1isbit use_unicode uselegacydatetimecode useserverprepstmts useunicode write_timeout \
     zerodatetimebehavior";
-
-/// An unknown parameter with one of these in its name is an error, because ignoring it could weaken encryption.
-const TLS_WORDS: [&str; 6] = ["ssl", "tls", "cert", "keystore", "truststore", "gssenc"];
 
 /// Removes `jdbc:` or `+driver` from a database URL. Returns `None` if the URL has neither.
 pub fn without_driver(text: &str) -> Option<String> {
@@ -59,8 +60,8 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
     let is_postgres = url.is_postgres();
     let known = if is_postgres { postgres::Options::PARAMETERS } else { &MYSQL_KEYS };
 
-    // MySQL's drivers set TLS with a mode or with several switches. A stated mode wins, and otherwise the strictest
-    // mode that a switch implies.
+    // MySQL's drivers set TLS with a mode or with several switches. As in Connector/J, a stated mode wins over
+    // the switches that are read here. Otherwise the strictest mode that a switch implies wins.
     let mut stated_mode = None;
     let mut implied_modes = Vec::new();
     let mut follows_password = false;
@@ -88,13 +89,11 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
             // MariaDB's driver verifies the server when it encrypts, and MySQL's does not.
             (false, "usessl", "true") if url.scheme == "mariadb" => implied_modes.push("verify_identity"),
             (false, "usessl" | "requiressl", "true") => implied_modes.push("required"),
-            (false, "verifyservercertificate" | "ssl_verify_cert", "true") => implied_modes.push("verify_ca"),
-            (false, "ssl_verify_identity" | "ssl_check_hostname", "true") => {
-                implied_modes.push("verify_identity");
-            }
+            (false, "verifyservercertificate", "true") => implied_modes.push("verify_ca"),
             (false, "requiressl" | "verifyservercertificate" | "ssl_disabled", "false")
             | (true, "gssencmode", "disable") => {}
             _ if known.contains(&name.as_str()) => keep(&name),
+            (false, ..) if strengthens_tls(&name, &value) => keep(&name),
             _ if IGNORED.split(' ').any(|ignored| ignored == lower) => {}
             // The name may be the rest of the password, so it must not be printed.
             _ if follows_password => {
@@ -104,12 +103,8 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
                         .into(),
                 );
             }
-            _ if TLS_WORDS.iter().any(|word| lower.contains(word)) => {
-                return Err(format!(
-                    "has the TLS parameter {name:?}, which consign cannot apply: replace it with sslmode, or \
-                     with tls and tls_ca_file in [store]"
-                ));
-            }
+            // Ignoring such a parameter could weaken encryption.
+            _ if is_tls_name(&name) => return Err(explain_unsupported(&name)),
             _ => keep(&name),
         }
         follows_password = lower == "password";

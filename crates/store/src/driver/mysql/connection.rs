@@ -21,9 +21,11 @@ use consign_socket::password::Password;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use sqlx::mysql::{MySqlConnectOptions, MySqlPool, MySqlSslMode};
-use sqlx::{AssertSqlSafe, MySql, MySqlConnection, Row, raw_sql};
+use sqlx::{AssertSqlSafe, ConnectOptions, MySql, MySqlConnection, Row, raw_sql};
+use url::Url;
 
 use super::statements::Link;
+use super::tls_parameters::translate_tls;
 use super::{DIALECT, abandoned, failure};
 use crate::driver::connector::Connector;
 use crate::driver::database::Purpose;
@@ -57,7 +59,8 @@ const SILENCE_MIN: Duration = Duration::from_secs(15);
 /// Connection settings for a MySQL or MariaDB server.
 #[derive(Clone)]
 pub struct Options {
-    /// `mysql://user:password@host:port/database`.
+    /// `mysql://user:password@host:port/database`. A parameter of another driver that asks for a verified server,
+    /// such as `sslaccept=strict`, is applied. Sessions use `utf8mb4`, whatever `charset` says.
     pub url: String,
     /// Overrides the password in the URL. It can be the result of [`consign_socket::password::from_file`].
     pub password: Option<String>,
@@ -99,10 +102,14 @@ impl Options {
             return Err(malformed());
         }
 
-        // Discard sqlx's error message, which may quote parts of the URL.
-        let mut options = self
-            .url
-            .parse::<MySqlConnectOptions>()
+        // Discard the parsers' error messages, which may quote parts of the URL.
+        let mut url = Url::parse(&self.url).map_err(|_| malformed())?;
+        let mut query = url.query_pairs().into_owned().collect();
+        translate_tls(url.scheme(), &mut query)
+            .map_err(|problem| StoreError::Data(format!("the URL {problem}")))?;
+        url.query_pairs_mut().clear().extend_pairs(query);
+
+        let mut options = MySqlConnectOptions::from_url(&url)
             .map_err(|_| malformed())?
             .pipes_as_concat(false)
             .timezone(self.time_zone.clone());

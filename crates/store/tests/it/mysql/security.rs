@@ -59,6 +59,23 @@ async fn tls_verification_accepts_only_the_genuine_server() {
     }
 }
 
+/// The config translates such parameters before the driver sees them, but the library's callers have no config.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL"]
+async fn the_tls_parameters_of_other_drivers_are_applied_or_rejected() {
+    let url = environment("CONSIGN_TEST_MYSQL_TLS_URL");
+    let authority = environment("CONSIGN_TEST_MYSQL_TLS_CA");
+    let connect = async |query: &str| cipher(&Options::new(format!("{url}?{query}"))).await;
+
+    for (query, reason) in [("sslaccept=strict", "invalid peer certificate"), ("tls=custom", "cannot apply")]
+    {
+        let refused = connect(query).await.expect_err(query);
+        assert!(refused.to_string().contains(reason), "{query}: {refused}");
+    }
+    assert_ne!(connect(&format!("sslaccept=strict&sslcert={authority}")).await.unwrap(), "");
+    assert_ne!(connect("tls=false").await.unwrap(), "");
+}
+
 /// Existing insecure configurations must still connect, but get a finding.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and MariaDB"]

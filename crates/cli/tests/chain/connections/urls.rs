@@ -1,0 +1,128 @@
+//! URLs that are copied from an application: their TLS parameters and their character set.
+
+use consign_testkit::servers::with_database;
+
+use crate::harness::child::drain;
+use crate::harness::command::{CommandOutput, run_with_variables, set_up};
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, environment};
+
+const UNTRUSTED: &str = "invalid peer certificate";
+
+/// The ways in which drivers ask for a verified server. `{ca}` is the file of a certificate authority.
+const VERIFYING: [&str; 34] = [
+    // Prisma.
+    "sslaccept=strict",
+    "sslaccept=strict&sslcert={ca}",
+    "sslcert={ca}",
+    // Node.
+    r#"ssl={"rejectUnauthorized":true}"#,
+    "ssl=%7B%22minVersion%22%3A%22TLSv1.2%22%7D",
+    r#"ssl={"verifyIdentity":false}"#,
+    "ssl=true",
+    "ssl=Amazon%20RDS",
+    // Go.
+    "tls=true",
+    // Python.
+    "ssl_mode=VERIFY_IDENTITY",
+    "ssl_mode=VERIFY_CA",
+    "ssl_verify_cert=True",
+    "ssl_verify_identity=true",
+    "ssl_check_hostname=true",
+    "ssl_ca={ca}",
+    // Rails.
+    "ssl_mode=SSL_MODE_VERIFY_IDENTITY",
+    "sslverify=true",
+    "sslca={ca}",
+    // Connector/J, and MariaDB's connectors.
+    "sslMode=VERIFY_IDENTITY",
+    "useSSL=true&verifyServerCertificate=true",
+    "sslMode=verify-full",
+    "sslmode=verify-ca",
+    "ssl-verify-server-cert=1",
+    "trustServerCertificate=false",
+    "serverSslCert={ca}",
+    // .NET.
+    "SslMode=VerifyFull",
+    "SslMode=VerifyCA",
+    "SslCa={ca}",
+    // PHP.
+    "driverOptions[1014]=1",
+    "driverOptions[1009]={ca}",
+    // A request beside a weaker setting.
+    "ssl-mode=required&sslaccept=strict",
+    "tls=true&ssl-mode=disabled",
+    "sslMode=REQUIRED&verifyServerCertificate=true",
+    "useSSL=false&sslverify=true",
+];
+
+/// Runs a command that connects to `url`, and changes nothing.
+fn connect(deployment: &Deployment, url: &str, variables: &[(&str, &str)]) -> CommandOutput {
+    deployment.write_config(&format!("[store]\nurl = '{url}'\n"));
+    run_with_variables(&["migrate", "--print"], &deployment.config, variables)
+}
+
+#[track_caller]
+fn assert_refused(output: &CommandOutput, reason: &str, case: &str) {
+    assert!(
+        output.code != 0 && output.mentions(reason),
+        "{case}: exit code {}\n{}",
+        output.code,
+        output.stderr
+    );
+}
+
+#[track_caller]
+fn assert_connected(output: &CommandOutput, case: &str) {
+    assert_eq!(output.code, 0, "{case}: {}", output.stderr);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and the certificate authority of RabbitMQ"]
+async fn every_request_for_a_verified_mysql_server_refuses_an_untrusted_certificate() {
+    let deployment = Deployment::new(Database::MySql, Broker::Embedded).await;
+    let server = with_database(&environment("CONSIGN_TEST_MYSQL_TLS_URL"), &deployment.name);
+    let own_authority = environment("CONSIGN_TEST_MYSQL_TLS_CA");
+    let other_authority = environment("CONSIGN_TEST_TLS_CA");
+
+    let mariadb = server.replacen("mysql://", "mariadb://", 1) + "?useSsl=true";
+    for url in VERIFYING.map(|query| format!("{server}?{query}")).into_iter().chain([mariadb]) {
+        let untrusted = url.replace("{ca}", &other_authority);
+        let trusted = if url.contains("{ca}") {
+            url.replace("{ca}", &own_authority)
+        } else {
+            format!("{url}&ssl-ca={own_authority}")
+        };
+
+        assert_refused(&connect(&deployment, &untrusted, &[]), UNTRUSTED, &untrusted);
+        assert_connected(&connect(&deployment, &trusted, &[]), &trusted);
+    }
+
+    let relaxed = format!("{server}?useSSL=false&tls=skip-verify&ssl_ca={other_authority}");
+    assert_connected(&connect(&deployment, &relaxed, &[]), &relaxed);
+}
+
+/// The relay reads the text, and the consumer writes it.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
+async fn an_emoji_survives_a_url_with_charset_utf8() {
+    const TEXT: &str = "好 café 👍";
+    let deployment = Deployment::new(Database::MySql, Broker::RabbitMq4).await;
+    let store = format!("{}?charset=utf8", deployment.store_url());
+    super::write_config(&deployment, &store, &deployment.broker.url());
+    deployment.replace_in_config(
+        r#"statement = [{ sql = "INSERT INTO invoices (order_id) VALUES (:order_id)" }]"#,
+        r#"bind.note = { pointer = "/note", type = "string" }
+statement = [{ sql = "INSERT INTO invoices (order_id, note) VALUES (:order_id, :note)" }]"#,
+    );
+    set_up(&deployment.config);
+    deployment
+        .run("CREATE TABLE invoices (id SERIAL, order_id BIGINT NOT NULL, note TEXT CHARSET utf8mb4)")
+        .await;
+    deployment.insert_event("e-1", "OrderPaid", &format!(r#"{{"orderId":1,"note":"{TEXT}"}}"#)).await;
+
+    let program = Child::start("run", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM invoices", 1).await;
+    drain(program).await;
+
+    assert_eq!(deployment.sql().lines("SELECT note FROM invoices").await, [TEXT]);
+}
