@@ -233,7 +233,14 @@ impl Observer<'_> {
             | Response::ConnectionLost
             | Response::TimedOut => self.count_failure(log, position, response),
         }
-        self.last_failures.insert(row, (now, attempt));
+
+        // The relay forgets an event that has used up its attempts, even if the dead letter is then fenced.
+        let is_last = self.scenario.attempts_max.is_some_and(|limit| attempt >= limit);
+        if is_last && self.held[position].expected.attempt == Attempt::Required {
+            self.last_failures.remove(&row);
+        } else {
+            self.last_failures.insert(row, (now, attempt));
+        }
     }
 
     /// An attempt needs another success since the event's previous failure (`docs/behaviour/failures.md`).
