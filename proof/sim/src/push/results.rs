@@ -18,6 +18,8 @@ const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
 const DELAY_MARGIN: Duration = Duration::from_secs(5);
 /// The time that P3 allows, in addition to the minimum age of a dead letter and the time that the handlers need.
 const LIVENESS_BOUND: Duration = Duration::from_mins(20);
+/// The longest pause of an open circuit.
+const PROBE_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 impl Run<'_> {
     /// Ends the run once all events have ended, and checks P3.
@@ -125,7 +127,9 @@ impl Run<'_> {
 
 /// Returns the time since the start by which every event must have ended. The handlers may run one after the other.
 fn liveness_bound(scenario: &Scenario) -> Duration {
-    let work = scenario.events.iter().map(|event| longest_run(scenario, event.event_type));
+    // If every push of a type times out, its circuit stays open, and each untried event waits for its turn as a probe.
+    let with_pause = |run: Duration| if run > TIMEOUT { run + PROBE_PAUSE_MAX } else { run };
+    let work = scenario.events.iter().map(|event| with_pause(longest_run(scenario, event.event_type)));
     BUSY_PERIOD + scenario.retry().min_age_before_dead + work.sum::<Duration>() + LIVENESS_BOUND
 }
 
