@@ -101,6 +101,48 @@ async fn every_request_for_a_verified_mysql_server_refuses_an_untrusted_certific
     assert_connected(&connect(&deployment, &relaxed, &[]), &relaxed);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and the certificate authority of RabbitMQ"]
+async fn the_tls_variables_of_libpq_are_defaults_for_the_url() {
+    const ROOT: &str = "PGSSLROOTCERT";
+    const BINDING: (&str, &str) = ("PGCHANNELBINDING", "require");
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    let role = &deployment.name;
+    deployment.run(&format!("CREATE ROLE {role} LOGIN SUPERUSER PASSWORD 'word'")).await;
+    let server = with_database(&environment("CONSIGN_TEST_POSTGRES_TLS_URL"), role);
+    let server = server.replacen("postgres@", &format!("{role}:word@"), 1);
+    let own = environment("CONSIGN_TEST_POSTGRES_TLS_CA");
+    let other = environment("CONSIGN_TEST_TLS_CA");
+    let own_in_url = format!("sslmode=require&sslrootcert={own}");
+
+    let outputs = [
+        ("sslmode=require", vec![(ROOT, &*other)], Some(UNTRUSTED)),
+        ("", vec![("PGSSLMODE", "require"), (ROOT, &*other)], Some(UNTRUSTED)),
+        ("", vec![(ROOT, "system")], Some(UNTRUSTED)),
+        ("", vec![BINDING], Some(UNTRUSTED)),
+        ("sslmode=disable", vec![BINDING], Some("PGCHANNELBINDING")),
+        ("sslmode=require", vec![(ROOT, &*own)], None),
+        ("sslmode=require", vec![(ROOT, "/no/such/file")], None),
+        // OpenSSL's variable replaces the system's authorities.
+        ("", vec![(ROOT, "system"), ("SSL_CERT_FILE", &*own)], None),
+        ("", vec![BINDING, (ROOT, &*own)], None),
+        (&*own_in_url, vec![(ROOT, &*other)], None),
+        ("channel_binding=disable", vec![BINDING], None),
+    ]
+    .map(|(query, variables, refusal)| {
+        let output = connect(&deployment, &format!("{server}?{query}"), &variables);
+        (format!("{query} with {variables:?}"), output, refusal)
+    });
+
+    deployment.run(&format!("DROP ROLE {role}")).await;
+    for (case, output, refusal) in outputs {
+        match refusal {
+            Some(reason) => assert_refused(&output, reason, &case),
+            None => assert_connected(&output, &case),
+        }
+    }
+}
+
 /// The relay reads the text, and the consumer writes it.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]

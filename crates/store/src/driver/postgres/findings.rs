@@ -105,7 +105,7 @@ impl Database {
                 findings.push(clock(facts.get("now_micros")?, process_micros, started.elapsed()));
                 findings.push(server.transport().finding(facts.get("encrypted")?));
                 if server.pools.server().options.wants_channel_binding {
-                    let text = "the URL has channel_binding=require; consign has no channel binding, and has verified \
+                    let text = "the URL or PGCHANNELBINDING requires channel binding; consign has none, and has verified \
                                 the server's certificate and host name instead";
                     findings.push(Finding::fine("session-channel-binding", "session", text));
                 }

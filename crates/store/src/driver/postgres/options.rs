@@ -4,7 +4,7 @@
 //! parameters of those clients are translated, and sqlx gets only the ones that it knows.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{env, fmt};
 
@@ -14,6 +14,7 @@ use sqlx::ConnectOptions;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use url::Url;
 
+use super::connection::tcp_host;
 use crate::driver::encryption::Encryption;
 
 /// How many names at the start of [`Options::PARAMETERS`] are passed on to sqlx.
@@ -43,7 +44,7 @@ pub struct Options {
     /// Time limit for a transaction, after which its connection is closed. It must be shorter than a lease.
     /// The server also limits statements to 10 s and lock waits to 2 s.
     pub unit_timeout: Duration,
-    /// Whether the URL asks for channel binding, for which the driver substitutes `verify-full`.
+    /// Whether the URL or `PGCHANNELBINDING` asks for channel binding. The driver substitutes `verify-full`.
     pub(super) wants_channel_binding: bool,
 }
 
@@ -115,18 +116,23 @@ impl Options {
                 "has gssencmode=require, which is not supported: use sslmode=verify-full instead",
             ));
         }
-        resolved.wants_channel_binding = take(&["channel_binding"]).is_some_and(|value| value == "require");
+        let channel_binding = take(&["channel_binding"]).or_else(|| env::var("PGCHANNELBINDING").ok());
+        resolved.wants_channel_binding = channel_binding.is_some_and(|value| value == "require");
 
         // Decide the TLS mode.
         let authority = take(&["sslrootcert"]);
+        let stated_mode = take(&["sslmode"]);
         let mut mode =
-            self.ssl_mode(take(&["sslmode"]).as_deref(), take(&["ssl"]).as_deref(), authority.as_deref())?;
+            self.ssl_mode(stated_mode.as_deref(), take(&["ssl"]).as_deref(), authority.as_deref())?;
         // sqlx has no channel binding. Its purpose is to rule out a man in the middle, and so does a verified
         // certificate and host name. Prisma's `sslaccept=strict` asks for that verification itself.
         let is_strict = take(&["sslaccept"]).is_some_and(|value| value == "strict");
         let is_off = matches!(mode, Some(PgSslMode::Disable));
         if resolved.wants_channel_binding && is_off {
-            return Err(invalid("has channel_binding=require, which needs TLS: remove it, or turn TLS on"));
+            return Err(invalid(
+                "has channel_binding=require, or inherits it from PGCHANNELBINDING, which needs TLS: remove it, or \
+                 turn TLS on",
+            ));
         } else if resolved.wants_channel_binding || is_strict && !is_off {
             mode = Some(PgSslMode::VerifyFull);
         }
@@ -148,12 +154,21 @@ impl Options {
             return Err(malformed());
         }
 
-        // `sslrootcert=system` asks for the system's authorities, and names no file.
+        // sqlx has read `PGSSLMODE` and `PGSSLROOTCERT`, but does not let the authority raise the mode.
+        let mut mode = mode.unwrap_or(address.get_ssl_mode());
+        let default_authority = env::var("PGSSLROOTCERT").ok();
+        let may_raise = self.encryption == Encryption::AsUrl && stated_mode.as_deref() != Some("no-verify");
+        if may_raise && tcp_host(&address).is_some() {
+            mode = raise_for_authority(mode, authority.as_deref().or(default_authority.as_deref()));
+        }
+
+        // `system` asks for the system's authorities, and names no file.
         let authority = authority.filter(|file| file != "system").map(PathBuf::from);
         if let Some(file) = self.certificate_authority.clone().or(authority) {
             address = address.ssl_root_cert(file);
+        } else if matches!(default_authority.as_deref(), Some("system" | "")) {
+            address = address.ssl_root_cert_from_pem(Vec::new());
         }
-        let mode = mode.unwrap_or(address.get_ssl_mode());
         Ok((address.ssl_mode(mode), resolved))
     }
 
@@ -205,6 +220,18 @@ impl Options {
             |names: &str| names.split(',').map(|name| quoted(name.trim())).collect::<Vec<_>>().join(", ");
         let schema = self.schema.iter().map(|names| format!("search_path = {}", path(names)));
         Ok(zone.chain(schema).collect())
+    }
+}
+
+/// Applies libpq's rules for `sslrootcert`: `system` means `verify-full`, and a file that exists turns `require` into
+/// `verify-ca`. sqlx also accepts the certificate itself in `PGSSLROOTCERT`.
+fn raise_for_authority(mode: PgSslMode, authority: Option<&str>) -> PgSslMode {
+    let exists = |authority: &str| Path::new(authority).exists() || authority.contains("-----BEGIN");
+    match (mode, authority) {
+        (PgSslMode::Disable, _) => mode,
+        (_, Some("system")) => PgSslMode::VerifyFull,
+        (PgSslMode::Require, Some(authority)) if exists(authority) => PgSslMode::VerifyCa,
+        _ => mode,
     }
 }
 
