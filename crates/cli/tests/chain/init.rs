@@ -19,7 +19,8 @@ use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 /// Runs a shell script in `folder`. Returns its exit code, and its output followed by the config.
 fn shell(script: &str, folder: &Path, database: &str) -> (i64, String) {
     let script = format!("exec 2>&1; consign() {{ '{}' \"$@\"; }}; {script}", env!("CARGO_BIN_EXE_consign"));
-    let broker = Broker::RabbitMq.url();
+    // Scripts that use the broker name it in their test's `ignore` reason. The others also run without it.
+    let broker = if script.contains("BROKER") { Broker::RabbitMq.url() } else { String::new() };
     let closed = closed_port().to_string();
     let variables = [("DATABASE", database), ("BROKER", &broker), ("CLOSED", &closed)];
     let mut command = Command::new("sh");

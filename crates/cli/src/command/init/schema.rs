@@ -79,6 +79,15 @@ pub fn offer(
         return Ok(None);
     }
     if has_visible_tables {
+        ensure!(
+            draft.schema.as_ref().is_none_or(|name| name == NONE),
+            Usage(
+                "--schema applies only before consign's tables exist, and this database has them already. Remove the \
+                 flag to keep them where they are, or move them first: docs/guides/migrations.md#tables-in-public. \
+                 For a second service, add ?schema=NAME to the URL instead"
+                    .into()
+            )
+        );
         return share_schema(draft, names).map(|()| None);
     }
 
@@ -192,9 +201,8 @@ fn share_schema(draft: &mut Draft, names: &[String]) -> anyhow::Result<()> {
     ensure!(
         draft.schema.as_ref().is_none_or(|name| name == NONE),
         Usage(
-            "--schema applies only to PostgreSQL, before consign's tables exist, and to a URL without a schema. The \
-             outbox must be new, or be published as it is. Remove the flag, or add ?schema=NAME to \
-             the URL"
+            "--schema applies only to PostgreSQL, and to a URL without a schema. The outbox must be new, or be \
+             published as it is. Remove the flag, or add ?schema=NAME to the URL"
                 .into()
         )
     );
@@ -247,7 +255,13 @@ fn schema_note(draft: &Draft, names: &[String], schema: &str, new_outbox: Option
         ),
         None => "Your own table stays where it is.".into(),
     };
-    format!("consign's tables go into the schema {schema}{}. {consequence}", why.unwrap_or_default())
+    // Version 1.0 of drizzle-kit compares all schemas by default.
+    let filter = if uses_drizzle(draft, names) {
+        " Set schemaFilter: [\"public\"] in Drizzle's config, or drizzle-kit 1.0 offers to drop that schema."
+    } else {
+        ""
+    };
+    format!("consign's tables go into the schema {schema}{}. {consequence}{filter}", why.unwrap_or_default())
 }
 
 /// Inserts `schema` at the end of `[store]`, which is the byte offset `store_end` in the draft.

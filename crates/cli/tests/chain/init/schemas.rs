@@ -37,6 +37,15 @@ async fn a_service_that_names_its_schema_gets_its_own_outbox() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
+async fn a_new_schema_is_refused_while_the_tables_are_in_public() {
+    let deployment = with_first_service("none").await;
+
+    init(&deployment, "first", "", &["--force", "--schema", "consign"])
+        .assert_rejected(2, &["has them already", "migrations.md#tables-in-public"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn the_outbox_of_another_schema_is_taken_only_on_request() {
     let deployment = with_first_service("a").await;
 
