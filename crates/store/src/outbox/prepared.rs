@@ -62,6 +62,7 @@ pub(crate) struct Prepared {
     pub(crate) settle_sent: Sql,
     pub(crate) settle_retry: Sql,
     pub(crate) settle_release: Sql,
+    pub(crate) settle_postpone: Sql,
     pub(crate) settle_dead: Sql,
     pub(crate) settle_inspect: Sql,
     /// Like `settle_inspect`, without locks, for rows that the transaction has just written.
@@ -196,6 +197,7 @@ impl Prepared {
             settle_sent: text(if deletes_sent { sql::SETTLE_DELETE } else { sql::SETTLE_SENT }),
             settle_retry: text(sql::SETTLE_RETRY),
             settle_release: text(sql::SETTLE_RELEASE),
+            settle_postpone: text(sql::SETTLE_POSTPONE),
             settle_dead: text(sql::SETTLE_DEAD),
             settle_inspect: text(sql::SETTLE_INSPECT),
             inspect_own_rows: Sql::with_flags(

@@ -7,6 +7,7 @@ use consign_conformance::store::settlement::retry;
 use consign_core::internal::{EventTypes, RecallKind};
 use consign_core::ports::OutboxStore;
 use consign_core::relay::{BEHIND, DeadHead, Order};
+use consign_core::settle::Settled;
 use consign_store::internal::Recaller;
 
 use crate::ordered::BLOCK;
@@ -15,6 +16,7 @@ use crate::site::{Place, Site};
 on_every_database!(
     the_age_starts_when_the_event_first_became_due,
     waiting_behind_another_event_is_not_a_delay,
+    each_postponed_event_gets_its_own_delay,
     a_recall_takes_the_next_events_of_one_destination,
     a_recovery_wakes_only_the_events_that_wait_for_it,
     a_recovery_wakes_more_than_one_page_of_events_with_the_same_due_time,
@@ -75,6 +77,36 @@ async fn waiting_behind_another_event_is_not_a_delay(place: Place) {
     site.update(&format!("available_at = {}", site.at(-1000))).await;
 
     assert_eq!(outbox.oldest_pending().await.unwrap().map(hours), Some(1));
+}
+
+async fn each_postponed_event_gets_its_own_delay(place: Place) {
+    let site = Site::migrated(place).await;
+    let outbox = site.outbox().await;
+    // A lost lease sends the batch to the slow path.
+    for is_lease_lost in [false, true] {
+        site.run("DELETE FROM outbox_event").await;
+        site.insert_all(&["1", "2", "3", "4", "5"]).await;
+        let mut claims = claim(&outbox, 5).await.claims;
+        claims.sort_by_key(|claim| claim.event().id.to_string());
+        if is_lease_lost {
+            site.update("lease_token = NULL WHERE event_id = '5'").await;
+        }
+        let releases = claims.into_iter().zip([3, 1, 3, 2, 4]);
+
+        let results = settle(&outbox, releases.map(|(it, n)| it.release(n * HOUR, "slow")).collect()).await;
+
+        let last = if is_lease_lost { Settled::Fenced } else { Settled::Applied };
+        assert_eq!(results, [[Settled::Applied; 4].as_slice(), &[last]].concat());
+        let fifth: &[&str] = if is_lease_lost { &[] } else { &["5"] };
+        for (delay, expected) in [(1, &["2"][..]), (2, &["4"]), (3, &["1", "3"]), (4, fifth)] {
+            let released = format!(
+                "SELECT event_id FROM outbox_event WHERE status = 'NEW' AND attempts = 0 AND last_error = 'slow'
+                 AND ROUND({} / 3600000.0) = {delay} ORDER BY event_id",
+                site.millis_until("available_at")
+            );
+            assert_eq!(site.lines(&released).await, expected, "due in {delay} hours");
+        }
+    }
 }
 
 async fn a_recall_takes_the_next_events_of_one_destination(place: Place) {

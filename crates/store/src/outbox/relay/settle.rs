@@ -1,7 +1,7 @@
 //! Settles claimed rows: records the result of each publish under its lease token, many rows per statement.
 //!
 //! An [`Order`] is the change that one settlement asks for. Orders with the same token and change share one
-//! UPDATE. There are two paths:
+//! UPDATE, and so do small groups that differ only in their delay. There are two paths:
 //!
 //! - The fast path runs the UPDATEs at once, and only checks their row counts.
 //! - The slow path locks and inspects each row first. It runs if the fast path failed, or if the batch is a
@@ -28,7 +28,10 @@ use crate::effect::results::Endings;
 use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::rejected_rows::{NO_ROW, caused_by_rows, check_count, is_rejection};
-use crate::outbox::relay::settling::{BatchSelection, Change, Groups, Order, groups};
+use crate::outbox::relay::settling::{
+    BatchSelection, Change, Groups, Order, Postponement, groups, take_postponements,
+};
+use crate::statement::lists;
 use crate::statement::rendered::Sql;
 
 /// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
@@ -99,7 +102,7 @@ async fn settle_with(
                         Some(unclaimed) => unclaimed.settle(session, &orders).await?,
                         None => orders.iter().collect(),
                     };
-                    update_groups(session, &prepared, &groups(claimed), false).await?;
+                    update_groups(session, &prepared, groups(claimed), false).await?;
                     finish(session, &prepared, &orders, &call_results, vec![Settled::Applied; orders.len()])
                         .await
                 }
@@ -176,26 +179,54 @@ async fn read_back(
     }
 }
 
-/// Runs one update per group, which must change exactly its rows. The slow path sets `probe`: each update then
-/// first runs without rows. If that works and the real update fails, a row is the cause, and not the schema.
+/// Runs the updates of all groups. The slow path sets `probe`: each update then first runs without rows. If that
+/// works and the real update fails, a row is the cause, and not the schema.
 async fn update_groups(
     session: &mut Session<'_>,
     prepared: &Prepared,
-    groups: &Groups<'_>,
+    mut groups: Groups<'_>,
     probe: bool,
 ) -> Result<(), UnitError> {
-    for ((token, change), ids) in groups {
-        let ids = ids.iter().copied().collect::<Vec<_>>();
-        prepared.log.log_settled(session, token, change, &ids).await?;
-        if probe {
-            build_update(prepared, token, change, &[NO_ROW]).execute(session).await?;
+    // These rows were not tried, so the attempt log omits them.
+    for postponement in take_postponements(&mut groups) {
+        for rows in lists(&postponement.rows) {
+            let probe = probe.then(|| build_postponement(prepared, &postponement, &[(NO_ROW, 0)]));
+            run_update(session, probe, build_postponement(prepared, &postponement, rows), rows.len()).await?;
         }
-        let changed = build_update(prepared, token, change, &ids).execute(session).await;
-        let changed =
-            changed.map_err(|error| if probe { caused_by_rows(error.into()) } else { error.into() })?;
-        check_count("recording publish results", changed, ids.len())?;
+    }
+    for ((token, change), ids) in groups {
+        let ids = ids.into_iter().collect::<Vec<_>>();
+        prepared.log.log_settled(session, token, change, &ids).await?;
+        let probe = probe.then(|| build_update(prepared, token, change, &[NO_ROW]));
+        run_update(session, probe, build_update(prepared, token, change, &ids), ids.len()).await?;
     }
     Ok(())
+}
+
+/// Runs `update`, which must change exactly `rows` rows.
+async fn run_update(
+    session: &mut Session<'_>,
+    probe: Option<Query>,
+    update: Query,
+    rows: usize,
+) -> Result<(), UnitError> {
+    let changed = match probe {
+        Some(probe) => {
+            probe.execute(session).await?;
+            update.execute(session).await.map_err(|error| caused_by_rows(error.into()))?
+        }
+        None => update.execute(session).await?,
+    };
+    check_count("recording publish results", changed, rows)
+}
+
+/// Builds the UPDATE for these `rows` of a postponement.
+fn build_postponement(prepared: &Prepared, postponement: &Postponement<'_>, rows: &[(&str, i64)]) -> Query {
+    query(&prepared.settle_postpone)
+        .list("ids", prepared.ids.bind_all(rows.iter().map(|(id, _)| *id)))
+        .list("delays", rows.iter().map(|(_, delay)| *delay))
+        .set("error", prepared.last_error(postponement.why))
+        .set("token", postponement.token)
 }
 
 /// Builds the UPDATE that applies `change` to the rows with these ids and this lease token.
@@ -260,7 +291,7 @@ async fn settle_row_by_row(
         results.push(result);
     }
 
-    update_groups(session, prepared, &groups(owned), true).await?;
+    update_groups(session, prepared, groups(owned), true).await?;
     Ok(results)
 }
 

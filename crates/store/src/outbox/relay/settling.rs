@@ -102,6 +102,44 @@ pub fn groups<'a>(orders: impl IntoIterator<Item = &'a Order>) -> Groups<'a> {
     groups.into_iter().map(|(statement, ids)| (statement, ids.into_iter().collect())).collect()
 }
 
+/// Untried rows that one statement releases, each with its own delay.
+pub(crate) struct Postponement<'a> {
+    pub(crate) token: &'a str,
+    /// The text for `last_error`.
+    pub(crate) why: &'a str,
+    /// Each row's id and its delay in microseconds, sorted by id.
+    pub(crate) rows: Vec<(&'a str, i64)>,
+}
+
+/// Removes the small groups of untried rows that differ only in their delay, and returns them merged. A slow endpoint's
+/// backlog has hundreds of such groups. Rounding the delays instead would reorder its events or leave the endpoint idle.
+pub(crate) fn take_postponements<'a>(groups: &mut Groups<'a>) -> Vec<Postponement<'a>> {
+    /// A larger group is worth a statement of its own, which is cheaper for each row.
+    const GROUP_ROWS_MAX: usize = 16;
+
+    let mut alike = BTreeMap::<(&str, &str), Vec<(&Change, i64)>>::new();
+    for (&(token, change), ids) in &*groups {
+        if let Change::Release { trial: Trial::Untried, delay_micros, why } = change
+            && ids.len() <= GROUP_ROWS_MAX
+        {
+            alike.entry((token, why)).or_default().push((change, *delay_micros));
+        }
+    }
+    alike.retain(|_, changes| changes.len() > 1);
+
+    let mut postponements = Vec::with_capacity(alike.len());
+    for ((token, why), changes) in alike {
+        let mut rows = Vec::new();
+        for (change, delay) in changes {
+            let ids = groups.remove(&(token, change)).unwrap_or_default();
+            rows.extend(ids.into_iter().map(|id| (id, delay)));
+        }
+        rows.sort_unstable();
+        postponements.push(Postponement { token, why, rows });
+    }
+    postponements
+}
+
 fn target_status(to: &Transition) -> Destined {
     Destined { status: to.status(), outcome: to.word() }
 }

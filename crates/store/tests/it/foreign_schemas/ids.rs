@@ -29,6 +29,7 @@ mod exclusive;
 
 on_every_database!(
     the_event_lifecycle_works_with_every_id_type,
+    events_are_postponed_by_different_delays_with_every_id_type,
     an_ordered_relay_works_with_every_id_type,
     producers_append_under_any_kind_of_id,
     numeric_ids_need_a_prefix_and_other_types_need_a_text_column,
@@ -233,6 +234,20 @@ fn names(claimed: &Claimed) -> Vec<String> {
 
 fn events(names: &[String]) -> Vec<EventId> {
     names.iter().map(|name| EventId::stored(name.as_str())).collect()
+}
+
+async fn events_are_postponed_by_different_delays_with_every_id_type(place: Place) {
+    for form in Form::all(place) {
+        let shop = Shop::open(place, form).await;
+        shop.insert(3, 7).await;
+        let claims = claim(&shop.outbox, 3).await.claims.into_iter();
+        let releases =
+            claims.zip([1, 0, 2]).map(|(it, hours)| it.release(Duration::from_hours(hours), "later"));
+
+        assert_eq!(settle(&shop.outbox, releases.collect()).await, [Settled::Applied; 3], "{form:?}");
+
+        assert_eq!(names(&claim(&shop.outbox, 3).await), shop.names([2]), "{form:?}");
+    }
 }
 
 /// Modelled on beyond-sw-camp/be18-fin-jelly-queuein-be and lorenzoranucci/tor.

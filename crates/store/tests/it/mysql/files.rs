@@ -36,7 +36,7 @@ const INDEXED: [(&str, &str); 9] = [
          parked_lease parked_lock postponed_find process_renew process_select progress_find progress_select reconcile_select \
          request_answer request_select result_adopt result_delete result_double \
          result_resolve result_select sent_purge settle_dead settle_delete settle_inspect settle_release \
-         settle_retry settle_sent sweep_dead sweep_return transaction_confirm transaction_forget \
+         settle_postpone settle_retry settle_sent sweep_dead sweep_return transaction_confirm transaction_forget \
          transaction_put_off unpark parked_delete parked_skip_lock entry_update marker_sample waiting_wake",
     ),
     (
@@ -69,8 +69,8 @@ fn bound(
     let select = sqlx::query(AssertSqlSafe(format!("{prefix}{}", statement.sql)));
     statement.parameters.iter().fold(select, |select, name| match name.as_str() {
         "applied_before" | "before" | "due_at" | "last_due_at" => select.bind("2030-01-01"),
-        "age" | "bytes_max" | "checksums" | "delay" | "depth" | "duration" | "first" | "from" | "last"
-        | "leads" | "lease" | "length" | "lengths" | "limit" | "payload_bytes" | "within" => {
+        "age" | "bytes_max" | "checksums" | "delay" | "delays" | "depth" | "duration" | "first" | "from"
+        | "last" | "leads" | "lease" | "length" | "lengths" | "limit" | "payload_bytes" | "within" => {
             select.bind(limit)
         }
         "status" => select.bind("SENT"),

@@ -15,7 +15,7 @@ const INDEXED: [(&str, &str, &str); 3] = [
         "outbox_event_pkey",
         "(event_id)::text = ANY",
         "claim_mark claim_read settle_sent settle_delete settle_retry settle_release settle_dead \
-         settle_inspect sweep_return sweep_dead",
+         settle_postpone settle_inspect sweep_return sweep_dead",
     ),
     (
         "consumed_operation_pkey",
