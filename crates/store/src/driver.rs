@@ -189,6 +189,11 @@ pub(crate) trait Driver: Send + Sync {
         None
     }
 
+    /// Implements [`database::keep_handler_connection`]. Does nothing if the database has no server.
+    fn keep_handler_connection(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+
     /// Runs the server checks of `consign doctor`. `process_micros` is this process's Unix time.
     fn findings(&self, process_micros: i64) -> BoxFuture<'_, Result<Vec<Finding>, StoreError>>;
 

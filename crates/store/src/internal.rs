@@ -2,7 +2,7 @@
 //!
 //! Re-export an item here if another of our crates needs it, but applications should not depend on it.
 
-pub use crate::driver::database::with_own_permits;
+pub use crate::driver::database::{keep_handler_connection, with_own_permits};
 pub use crate::driver::failure::is_missing;
 pub use crate::driver::identity::{ServerIdentity, is_read_only};
 pub use crate::driver::server_pool::{LoginKey, Servers};

@@ -32,7 +32,7 @@ use consign::service::assembly::{Ended, Service};
 use consign::shutdown::{Shutdown, shutdown};
 use consign_core::finding::{Finding, Severity};
 use consign_store::Inbox;
-use consign_store::internal::content_findings;
+use consign_store::internal::{content_findings, keep_handler_connection};
 use futures_util::future::OptionFuture;
 use tokio::task::JoinSet;
 
@@ -164,6 +164,11 @@ async fn run_parts(
     let Some(opened) = Box::pin(opening).await? else {
         return Ok(Exit::Fine);
     };
+    if role.consumes() && config.consumes() {
+        // The tasks below start together, and could take every connection that the server admits.
+        keep_handler_connection(&opened.store.home).await;
+    }
+
     let broker = if role.relays() {
         Box::pin(Broker::open(config, clock)).await?
     } else {

@@ -12,7 +12,7 @@ use consign_core::event::EventId;
 use consign_core::guard::Guard;
 use consign_core::inbox::{ProcessError, Processed, SkipWarning};
 use consign_core::operation::Operation;
-use consign_core::ports::ParkReason;
+use consign_core::ports::{ParkReason, StoreError};
 use consign_core::time::{Monotonic, RandomSource};
 use consign_failpoint as failpoint;
 use tokio::sync::watch;
@@ -182,6 +182,9 @@ impl WorkerContext for ProcessContext {
             }
             // The database failed, so the worker keeps the deliveries and retries them in memory.
             News::InHand { operation, error, rows, tries } => {
+                if let ProcessError::Store(StoreError::Unavailable(cause)) = error {
+                    self.progress.record_database_wait(cause);
+                }
                 let key = &operation.key;
                 tracing::warn!(
                     consumer,

@@ -3,8 +3,9 @@
 //! - [`Progress::stall`] serves the readiness check. A consumer is *stalled* if it cannot read from its broker, or
 //!   if it keeps failing or working without completing a delivery.
 //! - `is_unable_to_work` is the same check, but ignores a stall that a single failing message causes.
-//! - `problems` serves `status` and `doctor`. It also reports a failing message that blocks its FIFO group, and a
-//!   *position key*: a business key made from a record's position in its topic, because the record has no id.
+//! - `problems` serves `status` and `doctor`. It also reports a wait for the database, a failing message that blocks
+//!   its FIFO group, and a *position key*: a business key made from a record's position in its topic, because the
+//!   record has no id.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -22,6 +23,8 @@ const STALLED_AFTER_BUSY: Duration = Duration::from_secs(40);
 const FAILURES_EXPIRE_AFTER: Duration = Duration::from_secs(70);
 /// If only the same message has failed for this long, the stall counts as that of a single message.
 const OTHER_FAILURES_EXPIRE_AFTER: Duration = Duration::from_mins(3);
+/// A wait for the database is reported once it has lasted this long.
+const DATABASE_WAIT_REPORTED_AFTER: Duration = Duration::from_secs(5);
 /// A record without an id is reported for this long.
 const POSITION_KEY_EXPIRES_AFTER: Duration = Duration::from_hours(1);
 const ERROR_BYTES_MAX: usize = 500;
@@ -42,6 +45,8 @@ struct ProgressState {
     several_failed_at: Option<Instant>,
     /// The source's current error, if it cannot read from the broker.
     source: SourceFailure,
+    /// The last error of the batches that wait for an unavailable database, and when they began to wait.
+    database_wait: Option<(String, Instant)>,
     /// The id of a recent record whose position was used in a business key, and when it arrived.
     position_key: Option<(String, Instant)>,
     /// The last error of each message that blocks its group, and when it occurred.
@@ -60,6 +65,16 @@ impl ProgressState {
     fn recent_position_key(&self) -> Option<&str> {
         let (id, at) = self.position_key.as_ref()?;
         (at.elapsed() < POSITION_KEY_EXPIRES_AFTER).then_some(id)
+    }
+
+    /// Describes why the consumer takes no messages: its broker fails, or its batches wait for the database.
+    fn read_failure(&self) -> Option<String> {
+        if let Some(error) = self.source.get() {
+            return Some(one_line(&error));
+        }
+        let (error, since) = self.database_wait.as_ref()?;
+        (since.elapsed() >= DATABASE_WAIT_REPORTED_AFTER)
+            .then(|| format!("it is waiting for a database connection: {error}"))
     }
 
     /// Describes one of the messages that block their groups. `status` lists them all.
@@ -117,7 +132,7 @@ impl Progress {
     pub(super) fn problems(&self, consumer: &str) -> Vec<Problem> {
         let mut state = self.state();
         let blocked = state.blockage().map(|detail| (ProblemKind::BlockedGroup, detail));
-        let cannot_read = state.source.get().map(|error| (ProblemKind::CannotRead, one_line(&error)));
+        let cannot_read = state.read_failure().map(|detail| (ProblemKind::CannotRead, detail));
         let position_key = state.recent_position_key().map(|id| (ProblemKind::PositionAsKey, id.to_owned()));
         cannot_read
             .into_iter()
@@ -164,6 +179,9 @@ impl Progress {
             state.failed_message = None;
             state.several_failed_at = None;
         }
+        if completed || !others_running {
+            state.database_wait = None;
+        }
         // Restart the busy period, unless batches keep running and failing without a break.
         if completed || state.failing.is_none() || !others_running {
             state.busy_since = others_running.then(Instant::now);
@@ -181,6 +199,13 @@ impl Progress {
         let error = one_line(error);
         state.failing =
             Some(FailurePeriod { first: earlier.map_or(last, |failing| failing.first), last, error });
+    }
+
+    /// Records that a batch will be retried because the database is unavailable.
+    pub(super) fn record_database_wait(&self, error: &str) {
+        let mut state = self.state();
+        let since = state.database_wait.take().map_or_else(Instant::now, |(_, since)| since);
+        state.database_wait = Some((one_line(error), since));
     }
 
     /// Records which message has failed, by its business key or id.

@@ -38,6 +38,12 @@ pub fn with_own_permits(database: &Database, connections: u32) -> Option<Databas
     database.driver().with_own_permits(connections)
 }
 
+/// Opens a connection for consumers' handlers, and keeps one open from now on, so that they can work when the server is
+/// full. A failure is retried in the background.
+pub async fn keep_handler_connection(database: &Database) {
+    database.driver().keep_handler_connection().await;
+}
+
 impl Database {
     /// Checks the database and consign's session settings, for `consign doctor`.
     ///

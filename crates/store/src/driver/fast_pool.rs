@@ -137,15 +137,15 @@ impl<S: Server> FastPool<S> {
         }));
     }
 
-    /// Makes room on a full server, if the login has more than `kept` connections. Returns whether it closed one.
-    pub(super) async fn close_one_beyond(&self, kept: usize) -> bool {
-        if self.login.connections() <= kept {
+    /// Makes room on a full server, if the login has several connections. Returns whether it closed one.
+    pub(super) async fn close_spare_connection(&self) -> bool {
+        if self.login.connections() <= 1 {
             return false;
         }
         self.login.pause_growth();
         let Ok(borrowed) = self.acquire().await else { return false };
         // Another caller may have closed a connection meanwhile.
-        if self.login.connections() <= kept {
+        if self.login.connections() <= 1 {
             borrowed.give_back();
             return false;
         }

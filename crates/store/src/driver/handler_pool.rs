@@ -4,23 +4,29 @@
 //! sqlx's pool connects by itself. It waits for a silent address, and retries a full PostgreSQL server until its timeout
 //! even if an open connection becomes free. So if it is slow or fails, a *probe* connection finds the reason.
 //!
-//! If the server is full, handlers take turns on their open connections. consign's own work keeps [`OWN_SHARE`] of the
-//! process's connections, and the handlers get the others, but at least one.
+//! If the server is full, handlers take turns on their open connections. Another client may take the place of any
+//! connection that is closed, so consign's own work gives one up only if the handlers have none. The handlers give up
+//! theirs until that work has [`OWN_SHARE`].
+//!
+//! `upkeep` closes the unused connections and replaces the old ones.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use consign_socket::internal::addresses::AGE_MAX;
 use futures_util::FutureExt;
 use sqlx::Pool;
 use sqlx::pool::{PoolConnection, PoolOptions};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::driver::connector::{CLEANUP_LIMIT, Connector, IDLE_MAX, close};
+use crate::driver::connector::{CLEANUP_LIMIT, Connector, close};
 use crate::driver::fast_pool::FastPool;
 use crate::driver::server::Server;
 use crate::driver::server_pool::{FULL_PAUSE, GROWTH_PAUSE};
+
+mod upkeep;
+
+use upkeep::Upkeep;
 
 /// With two connections, one slow query does not hold up the lease and the settles.
 const OWN_SHARE: usize = 2;
@@ -40,19 +46,25 @@ pub(super) struct HandlerPool<S: Server> {
     no_growth_until: Mutex<Instant>,
     /// Keeps the order of the handlers that wait for an open connection.
     queue: tokio::sync::Mutex<()>,
+    upkeep: Arc<Upkeep>,
 }
 
 impl<S: Server> HandlerPool<S> {
-    pub(super) fn new(connector: &Arc<Connector<S>>, connections: u32, own: &Arc<FastPool<S>>) -> Self {
+    pub(super) fn new(connector: &Arc<Connector<S>>, connections: u32, own: &Arc<FastPool<S>>) -> Arc<Self> {
         let connections = connections.max(1);
-        Self {
+        let upkeep = Arc::new(Upkeep::new());
+        let handlers = Arc::new(Self {
             connector: Arc::clone(connector),
-            pool: build_pool(connector, connections),
+            pool: build_pool(connector, connections, &upkeep),
             permits: Arc::new(Semaphore::new(connections as usize)),
             own: Arc::clone(own),
             no_growth_until: Mutex::new(Instant::now()),
             queue: tokio::sync::Mutex::default(),
-        }
+            upkeep: Arc::clone(&upkeep),
+        });
+
+        tokio::spawn(upkeep.run(Arc::downgrade(&handlers)));
+        handlers
     }
 
     pub(super) fn pool(&self) -> &Pool<S::Sqlx> {
@@ -74,17 +86,11 @@ impl<S: Server> HandlerPool<S> {
             loop {
                 let _turn = self.wait_for_open_connection().await;
                 match self.reuse_or_connect().await {
-                    Ok(connection)
-                        if self.own.login.claim_shortfall(OWN_SHARE.min(self.pool.size() as usize)) =>
-                    {
-                        self.pause_growth();
-                        close(connection.detach()).await;
-                    }
+                    Ok(connection) if self.claim_shortfall() => self.give_up(connection).await,
                     Ok(connection) => return Ok((connection, permit)),
                     Err(error) if S::is_full(&error) => {
                         timeout_error = error;
-                        let own_share = if self.pool.size() == 0 { 1 } else { OWN_SHARE };
-                        if self.own.close_one_beyond(own_share).await {
+                        if self.pool.size() == 0 && self.own.close_spare_connection().await {
                             *self.no_growth_until() = Instant::now();
                         } else {
                             self.pause_growth();
@@ -97,6 +103,17 @@ impl<S: Server> HandlerPool<S> {
 
         let acquired = timeout(self.connector.connect_timeout, acquiring.boxed()).await;
         acquired.unwrap_or(Err(timeout_error))
+    }
+
+    /// Returns true once for each time that a full server has left consign's own work with less than its share.
+    fn claim_shortfall(&self) -> bool {
+        self.own.login.claim_shortfall(OWN_SHARE.min(self.pool.size() as usize))
+    }
+
+    /// Makes room for consign's own work.
+    async fn give_up(&self, connection: PoolConnection<S::Sqlx>) {
+        self.pause_growth();
+        close(connection.detach()).await;
     }
 
     fn no_growth_until(&self) -> std::sync::MutexGuard<'_, Instant> {
@@ -153,28 +170,39 @@ impl<S: Server> HandlerPool<S> {
     }
 }
 
-/// Builds the sqlx pool. Its hooks configure new connections, and drop retired or broken ones.
-fn build_pool<S: Server>(connector: &Arc<Connector<S>>, connections: u32) -> Pool<S::Sqlx> {
-    let [on_connect, on_acquire, on_release] = [connector; 3].map(Arc::clone);
+/// Builds the sqlx pool. Its hooks configure new connections, and drop retired, replaced or broken ones.
+fn build_pool<S: Server>(
+    connector: &Arc<Connector<S>>,
+    connections: u32,
+    upkeep: &Arc<Upkeep>,
+) -> Pool<S::Sqlx> {
+    let [on_connect, on_acquire, on_release] = [(); 3].map(|()| (Arc::clone(connector), Arc::clone(upkeep)));
     PoolOptions::<S::Sqlx>::new()
         .max_connections(connections)
         .acquire_timeout(connector.connect_timeout)
-        .idle_timeout(connector.server.idle_max().map_or(IDLE_MAX, |limit| limit.min(IDLE_MAX)))
-        .max_lifetime(AGE_MAX)
+        .idle_timeout(connector.server.idle_max())
+        .max_lifetime(None)
         .test_before_acquire(false)
         .after_connect(move |connection, _| {
-            let connector = Arc::clone(&on_connect);
-            async move { connector.server.prepare(connection, false).await }.boxed()
+            let (connector, upkeep) = on_connect.clone();
+            async move {
+                connector.server.prepare(connection, false).await?;
+                upkeep.record_opened();
+                Ok(())
+            }
+            .boxed()
         })
         .before_acquire(move |connection, metadata| {
-            let is_current = on_acquire.is_current(metadata.age);
+            let (connector, upkeep) = &on_acquire;
+            let is_current = connector.is_current(metadata.age) && !upkeep.is_replaced(metadata.age);
             async move { Ok(is_current && Connector::<S>::is_alive(connection, metadata.idle_for).await) }
                 .boxed()
         })
         .after_release(move |connection, metadata| {
-            let connector = Arc::clone(&on_release);
+            let (connector, upkeep) = on_release.clone();
             async move {
-                let is_current = connector.is_current(metadata.age);
+                upkeep.record_release();
+                let is_current = connector.is_current(metadata.age) && !upkeep.is_replaced(metadata.age);
                 let Some(reset) = connector.server.reset().filter(|_| is_current) else {
                     // There is no reset to run. `Duration::MAX` forces a ping instead.
                     return Ok(is_current && Connector::<S>::is_alive(connection, Duration::MAX).await);

@@ -114,7 +114,7 @@ pub(super) struct Pools<S: Server> {
     claims: Arc<FastPool<S>>,
     settles: Arc<FastPool<S>>,
     general: Arc<FastPool<S>>,
-    pub(super) handlers: HandlerPool<S>,
+    pub(super) handlers: Arc<HandlerPool<S>>,
     /// Time limit for the statements of one transaction, and separately for its COMMIT.
     pub(super) unit_timeout: Duration,
 }

@@ -17,7 +17,7 @@ use consign_core::ports::{ParkDelivery, ParkedDelivery, Parking, StoreError};
 use futures_util::FutureExt;
 use uuid::Uuid;
 
-use crate::driver::database::{Backend, Purpose};
+use crate::driver::database::{Backend, Purpose, keep_handler_connection};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
@@ -78,6 +78,9 @@ impl<D: Backend> Parking for Inbox<D> {
         limit: u32,
         lease: Duration,
     ) -> Result<Vec<ParkedDelivery>, StoreError> {
+        // Only a running consumer polls, and it does so from its start.
+        keep_handler_connection(self.store()).await;
+
         let limit = limit.min(LEASED_MAX);
         if limit == 0 {
             return Ok(Vec::new());

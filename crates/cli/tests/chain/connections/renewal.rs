@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use consign_core::ports::Parking;
 use consign_socket::internal::addresses::AGE_MAX;
-use consign_store::{mysql, postgres};
+use consign_store::mapping::MarkerMapping;
+use consign_store::{Inbox, mysql, postgres};
 use consign_testkit::waiting::{wait_until, within};
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
@@ -114,6 +116,66 @@ async fn an_old_connection_is_replaced_only_if_a_new_one_opens_on_postgres() {
 #[ignore = "needs MySQL"]
 async fn an_old_connection_is_replaced_only_if_a_new_one_opens_on_mysql() {
     an_old_connection_is_replaced_only_if_a_new_one_opens(Database::MySql).await;
+}
+
+/// Waits until the handlers have exactly one connection, which is idle, and returns the id of its session.
+async fn only_handler_session(store: &consign_store::Database) -> i64 {
+    let has_one_idle = async || match store {
+        consign_store::Database::Postgres(server) => {
+            server.pool().size() == 1 && server.pool().num_idle() == 1
+        }
+        consign_store::Database::MySql(server) => server.pool().size() == 1 && server.pool().num_idle() == 1,
+        _ => panic!("this test needs a server"),
+    };
+    wait_until("the handlers have one idle connection", has_one_idle).await;
+
+    let session = match store {
+        consign_store::Database::Postgres(server) => {
+            sqlx::query_scalar("SELECT pg_backend_pid()::bigint").fetch_one(server.pool()).await
+        }
+        consign_store::Database::MySql(server) => {
+            sqlx::query_scalar("SELECT CAST(CONNECTION_ID() AS SIGNED)").fetch_one(server.pool()).await
+        }
+        _ => panic!("this test needs a server"),
+    };
+    wait_until("the connection is returned", has_one_idle).await;
+    session.unwrap()
+}
+
+async fn a_consumer_keeps_its_last_connection_until_a_successor_is_open(database: Database) {
+    let deployment = Deployment::new(database, Broker::Embedded).await;
+    let (proxy, url) = proxied(&deployment.store_url()).await;
+    let store = open(url);
+    // This is a consumer's first call. It does not matter that the table is missing.
+    let _ = Inbox::new(store.clone(), MarkerMapping::default()).due("billing", 1, DEADLINE).await;
+    let first = only_handler_session(&store).await;
+
+    proxy.refuse();
+    advance_clock(AGE_MAX).await;
+    wait_until("a successor is refused", async || proxy.refused() > 0).await;
+    assert_eq!(only_handler_session(&store).await, first);
+
+    proxy.heal();
+    advance_clock(AGE_MAX).await;
+    let sessions = match database {
+        Database::Postgres => "pg_stat_activity WHERE pid",
+        _ => "information_schema.processlist WHERE id",
+    };
+    deployment.until(DEADLINE, &format!("SELECT COUNT(*) FROM {sessions} = {first}"), 0).await;
+    proxy.refuse();
+    assert_ne!(only_handler_session(&store).await, first);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_consumer_keeps_its_last_connection_until_a_successor_is_open_on_postgres() {
+    a_consumer_keeps_its_last_connection_until_a_successor_is_open(Database::Postgres).await;
+}
+
+#[tokio::test]
+#[ignore = "needs MySQL"]
+async fn a_consumer_keeps_its_last_connection_until_a_successor_is_open_on_mysql() {
+    a_consumer_keeps_its_last_connection_until_a_successor_is_open(Database::MySql).await;
 }
 
 #[tokio::test]

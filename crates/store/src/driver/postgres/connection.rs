@@ -370,6 +370,10 @@ impl Driver for Database {
         async move { Ok((Box::new(self.pools.begin(self.clone(), &script).await?) as Live, true)) }.boxed()
     }
 
+    fn keep_handler_connection(&self) -> BoxFuture<'_, ()> {
+        self.pools.handlers.keep_connection().boxed()
+    }
+
     fn dedicated(&self) -> BoxFuture<'_, Result<Dedicated, StoreError>> {
         async { Ok(Box::new((self.clone(), self.pools.open_dedicated().await?)) as Dedicated) }.boxed()
     }
