@@ -2,6 +2,7 @@
 
 mod addresses;
 mod limits;
+mod poolers;
 mod renewal;
 mod switchover;
 mod urls;

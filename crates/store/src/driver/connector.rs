@@ -125,10 +125,15 @@ impl<S: Server> Connector<S> {
         }
     }
 
-    /// Returns whether a working server has rejected the login. SQLSTATE class 28 is "invalid authorization".
+    /// Returns whether a working server has rejected the login, so that no other address should be tried.
     pub(super) fn is_rejected_login(error: &sqlx::Error) -> bool {
-        let code = error.as_database_error().and_then(sqlx::error::DatabaseError::code);
-        S::is_full(error) || code.is_some_and(|code| code.starts_with("28"))
+        S::is_full(error) || is_invalid_authorization(error)
+    }
+
+    /// Returns whether the error of a login can mean that the server is full. Poolers and proxies each have their own
+    /// error for that, such as Supavisor's XX000, so every response counts that does not reject the credentials.
+    pub(super) fn may_be_full(error: &sqlx::Error) -> bool {
+        S::is_full(error) || error.as_database_error().is_some() && !is_invalid_authorization(error)
     }
 
     pub(super) fn retire_connections(&self) {
@@ -149,6 +154,12 @@ impl<S: Server> Connector<S> {
     pub(super) async fn run(&self, connection: &mut SqlxConnection<S>, script: &str) -> sqlx::Result<()> {
         self.server.session(connection, false).run(script).await
     }
+}
+
+/// SQLSTATE class 28 is "invalid authorization".
+fn is_invalid_authorization(error: &sqlx::Error) -> bool {
+    let code = error.as_database_error().and_then(sqlx::error::DatabaseError::code);
+    code.is_some_and(|code| code.starts_with("28"))
 }
 
 /// Closes a connection gracefully. Errors are ignored, because the server ends the session in any case.

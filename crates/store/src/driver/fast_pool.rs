@@ -69,7 +69,8 @@ impl<S: Server> FastPool<S> {
         Ok(borrowed)
     }
 
-    /// If the server is full, stores its error in `refusal`, and waits for an open connection.
+    /// If the server is full, or may be full while a connection is open, stores its error in `refusal`, and waits for
+    /// an open connection.
     async fn reuse_or_connect(&self, refusal: &mut sqlx::Error) -> sqlx::Result<Borrowed<S>> {
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| sqlx::Error::PoolClosed)?;
         loop {
@@ -88,7 +89,10 @@ impl<S: Server> FastPool<S> {
             };
 
             match pooled {
-                Err(error) if S::is_full(&error) => {
+                Err(error)
+                    if S::is_full(&error)
+                        || Connector::<S>::may_be_full(&error) && self.login.connections() > 0 =>
+                {
                     self.login.record_refusal(&error);
                     *refusal = error;
                 }

@@ -6,7 +6,8 @@
 //!
 //! If the server is full, handlers take turns on their open connections. Another client may take the place of any
 //! connection that is closed, so consign's own work gives one up only if the handlers have none. The handlers give up
-//! theirs until that work has [`OWN_SHARE`].
+//! theirs until that work has [`OWN_SHARE`]. After an unknown error, handlers also take turns, but neither side gives up
+//! a connection.
 //!
 //! `upkeep` closes the unused connections and replaces the old ones.
 
@@ -88,9 +89,11 @@ impl<S: Server> HandlerPool<S> {
                 match self.reuse_or_connect().await {
                     Ok(connection) if self.claim_shortfall() => self.give_up(connection).await,
                     Ok(connection) => return Ok((connection, permit)),
-                    Err(error) if S::is_full(&error) => {
+                    Err(error) if self.must_take_turns(&error) => {
+                        self.own.login.log_refusal(&error);
+                        let needs_room = S::is_full(&error) && self.pool.size() == 0;
                         timeout_error = error;
-                        if self.pool.size() == 0 && self.own.close_spare_connection().await {
+                        if needs_room && self.own.close_spare_connection().await {
                             *self.no_growth_until() = Instant::now();
                         } else {
                             self.pause_growth();
@@ -103,6 +106,12 @@ impl<S: Server> HandlerPool<S> {
 
         let acquired = timeout(self.connector.connect_timeout, acquiring.boxed()).await;
         acquired.unwrap_or(Err(timeout_error))
+    }
+
+    /// Returns whether the server is full, or may be full while the process has a connection.
+    fn must_take_turns(&self, error: &sqlx::Error) -> bool {
+        let has_connection = self.pool.size() > 0 || self.own.login.connections() > 0;
+        S::is_full(error) || Connector::<S>::may_be_full(error) && has_connection
     }
 
     /// Returns true once for each time that a full server has left consign's own work with less than its share.
@@ -148,7 +157,7 @@ impl<S: Server> HandlerPool<S> {
             sleep(PROBE_AFTER.min(self.connector.connect_timeout / 4)).await;
             match self.connector.probe().await {
                 Ok(Some(ip)) => Ok(ip),
-                Err(error) if S::is_full(&error) => Err(error),
+                Err(error) if Connector::<S>::may_be_full(&error) => Err(error),
                 // The server is slow or down. sqlx keeps trying.
                 Ok(None) | Err(_) => std::future::pending().await,
             }

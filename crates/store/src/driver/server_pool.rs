@@ -16,6 +16,7 @@
 //!
 //! The server may admit fewer connections than the bound. After it has refused one, the login's callers take turns
 //! on the open connections. Only one of them at a time asks the server again, because a refused login can be slow.
+//! An unknown error has the same effect while the login has a connection, but no connection is closed to make room.
 
 use std::any::Any;
 use std::collections::HashMap;
@@ -153,7 +154,9 @@ pub(super) struct ServerLogin<S: Server> {
 struct Shortage {
     /// When to ask the server again. `None` once a connection has been opened.
     no_growth_until: Option<Instant>,
-    /// Whether the server has refused the latest connection, and the handlers have not yet reacted.
+    /// Whether the latest refusal had an error that is known to mean a full server.
+    is_certain: bool,
+    /// Whether a server that is certainly full has refused the latest connection, and the handlers have not yet reacted.
     is_refused: bool,
     last_logged: Option<Instant>,
 }
@@ -272,7 +275,7 @@ impl<S: Server> ServerLogin<S> {
         let mut state = self.server.state();
         state.borrowed += 1;
         // A full server has no room for a login without connections, unless another login closes one.
-        let is_starved = self.connections() == 0 && self.shortage().no_growth_until.is_some();
+        let is_starved = self.connections() == 0 && self.paused_until().is_some();
         let is_full = turn.is_some() || is_starved || state.borrowed + state.idle.len() > state.capacity;
         let is_own = |(login, _): &(u64, Pooled<S>)| *login == self.number;
         let in_same_mode =
@@ -294,13 +297,12 @@ impl<S: Server> ServerLogin<S> {
     /// If the server is full, waits until a connection of the login is idle, and returns a guard that keeps other
     /// callers from taking it. Returns `None` if the caller may ask the server for a new connection.
     async fn wait_for_open_connection(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
-        let paused_until = || self.shortage().no_growth_until;
-        paused_until()?;
+        self.paused_until()?;
 
         let turn = self.queue.lock().await;
         let patience = Instant::now() + FULL_PAUSE;
         loop {
-            let until = paused_until()?.min(patience);
+            let until = self.paused_until()?.min(patience);
             if until <= Instant::now() {
                 return None;
             }
@@ -311,6 +313,13 @@ impl<S: Server> ServerLogin<S> {
         }
     }
 
+    /// Returns when to ask the server again, or `None` if callers need not take turns. After an unknown error, they do
+    /// so only while the login has a connection, because the server may instead be down.
+    fn paused_until(&self) -> Option<Instant> {
+        let shortage = self.shortage();
+        shortage.no_growth_until.filter(|_| shortage.is_certain || self.connections() > 0)
+    }
+
     fn has_idle(&self) -> bool {
         self.server.state().idle.iter().any(|(login, _)| *login == self.number)
     }
@@ -319,21 +328,30 @@ impl<S: Server> ServerLogin<S> {
         self.shortage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Makes callers take turns on a server that is certainly full.
     pub(super) fn pause_growth(&self) {
-        self.shortage().no_growth_until = Some(Instant::now() + GROWTH_PAUSE);
+        let mut shortage = self.shortage();
+        shortage.no_growth_until = Some(Instant::now() + GROWTH_PAUSE);
+        shortage.is_certain = true;
     }
 
     pub(super) fn record_refusal(&self, error: &sqlx::Error) {
-        self.pause_growth();
+        self.log_refusal(error);
 
         let mut shortage = self.shortage();
-        shortage.is_refused = true;
+        shortage.no_growth_until = Some(Instant::now() + GROWTH_PAUSE);
+        shortage.is_certain = S::is_full(error);
+        shortage.is_refused = shortage.is_certain;
+    }
+
+    pub(super) fn log_refusal(&self, error: &sqlx::Error) {
+        let mut shortage = self.shortage();
         if shortage.last_logged.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
             shortage.last_logged = Some(Instant::now());
             tracing::warn!(
                 error = %store_error(error),
-                "the database admits no further connection, so work waits for the open ones; raise the limit of the \
-                 server or the role"
+                "the database admits no further connection, so work waits for the open ones; if the error names a limit \
+                 of the server, the role or a pooler, raise it"
             );
         }
     }
