@@ -25,7 +25,7 @@ pub(crate) enum Purpose {
     /// Work that needs no transaction, such as a poll. Where the dialect `autocommits`, any statements may run, and
     /// each commits by itself. Elsewhere, use it only for a query, which runs outside a transaction if it can.
     Autocommit,
-    /// Settles, sweeps, and any other write of a relay to pending rows. As with claims, the server ends the
+    /// Settles, sweeps, leases, and any other write of a relay to pending rows. As with claims, the server ends the
     /// transaction of a relay that is frozen or cut off.
     Settle,
     /// All other work, such as parking, purges and operator actions.

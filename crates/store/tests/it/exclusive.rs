@@ -103,6 +103,31 @@ async fn the_lease_and_the_settles_go_on_while_every_handler_is_blocked(place: P
     assert_eq!(leader.release().await, Ok(()));
 }
 
+/// On MySQL, the lease needs no transaction, and has the permits of polls.
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn the_lease_is_renewed_while_background_work_uses_all_of_its_connections() {
+    const SLEEPING: &str =
+        "FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'";
+    let site = site(Place::Postgres, "a").await;
+    let (_proxy, open) = site.behind_proxy().await;
+    let database = open(1);
+    let leader = outbox_on(database.clone()).exclusive("ada".into(), HOUR, 2);
+    assert_eq!(names(&take(&leader, 1).await), "a");
+
+    let slow_work = database.run("SET LOCAL statement_timeout = 0; SELECT pg_sleep(3600)");
+    let renewal = async {
+        eventually(HOUR / 60, || async { site.lines(&format!("SELECT state {SLEEPING}")).await.len() == 1 })
+            .await;
+        leader.hold().await.unwrap();
+        site.lines(&format!("SELECT pg_cancel_backend(pid)::text {SLEEPING}")).await
+    };
+    let (slow_result, _) = tokio::join!(slow_work, renewal);
+
+    // The work was cancelled after the renewal, and did not time out before it.
+    assert!(slow_result.unwrap_err().to_string().contains("57014"));
+}
+
 async fn no_other_relay_claims_rows_until_the_leader_has_left(place: Place) {
     let site = site(place, "a b c").await;
     let owner = relay(&site, OnSent::Keep).await;

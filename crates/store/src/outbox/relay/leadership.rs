@@ -231,14 +231,15 @@ impl Leadership {
         Ok(())
     }
 
-    /// Uses autocommit if possible: a relay that is paused before its COMMIT locks all other relays out.
+    /// Uses autocommit if possible: a relay that is paused before its COMMIT locks all other relays out. Never shares the
+    /// permits of general work, because slow purges can hold all of those for longer than a lease.
     async fn write_lease<T, W>(&self, unit: W) -> Result<T, StoreError>
     where
         T: Send + 'static,
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> Pending<'s, T> + Send + 'static,
     {
         let store = self.outbox.store();
-        let purpose = if store.dialect().autocommits { Purpose::Autocommit } else { Purpose::General };
+        let purpose = if store.dialect().autocommits { Purpose::Autocommit } else { Purpose::Settle };
         store.transact(purpose, unit).await
     }
 
