@@ -8,7 +8,7 @@ use crate::printed::shell_option;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum ProblemKind {
-    /// A consumer cannot connect, join its group, fetch or commit.
+    /// A consumer cannot connect, join its group, fetch or commit, or it waits for its database.
     CannotRead,
     /// A consumer's business key contains an id that was made from a record's position.
     PositionAsKey,
@@ -104,7 +104,7 @@ impl Problem {
             ProblemKind::CannotRead => Finding::error(
                 kind.code(),
                 subject,
-                format!("a running consumer cannot read from the broker: {detail}"),
+                format!("a running consumer cannot take messages: {detail}"),
                 "fix the cause that the error names; the consumer tries again by itself",
             ),
             ProblemKind::PositionAsKey => Finding::warning(
