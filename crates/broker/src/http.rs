@@ -5,7 +5,7 @@
 //! manages its own connections, tracks whether any byte was written, and never retries a request by itself.
 //!
 //! `url`, `request` and `signing` build requests, `guard`, `proxy` and `connection` send them, and `body` and
-//! `rules` interpret the responses. `administration` tests the connection for `doctor`.
+//! `rules` interpret the responses. `slots` limits the concurrent requests, and `administration` tests the connection for `doctor`.
 
 mod administration;
 mod body;
@@ -15,6 +15,7 @@ mod proxy;
 pub(crate) mod request;
 mod rules;
 mod signing;
+pub(crate) mod slots;
 #[cfg(test)]
 mod tests;
 pub(crate) mod url;
@@ -26,13 +27,15 @@ use std::time::{Duration, SystemTime};
 
 use consign_core::effect::{Answer, Conversation, Reply, SecondCopy, Terms};
 use consign_core::event::Event;
+use consign_core::internal::SLOT_KEPT_MAX;
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::route::{DestinationName, Limits};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::SemaphorePermit;
 use tokio::time::Instant;
 
-use connection::{ExchangeFailure, Host, HttpConnection};
+use connection::{ExchangeFailure, Host, HttpConnection, Keepalive};
 use request::HttpRequest;
+use slots::RequestSlots;
 
 pub use consign_socket::{TlsError, TlsOptions};
 pub use guard::Network;
@@ -44,7 +47,7 @@ pub use rules::{AnswerRule, Condition, Lookup, Meaning};
 pub use signing::SigningKey;
 pub use url::Url;
 
-/// How long to keep waiting for a response after the deadline. A late response resolves an in-doubt call or
+/// How long to keep waiting for a provider's response after the deadline. A late response resolves an in-doubt call or
 /// reveals that the provider executed the call twice.
 const LATE_RESPONSE_WAIT: Duration = Duration::from_mins(1);
 
@@ -123,7 +126,7 @@ pub struct Provider {
     credentials: RwLock<Arc<Credentials>>,
     host: Host,
     lookup_host: Option<Host>,
-    request_slots: Semaphore,
+    request_slots: RequestSlots,
 }
 
 impl Provider {
@@ -141,7 +144,7 @@ impl Provider {
             credentials: RwLock::new(Arc::new(options.credentials.clone())),
             host: Host::new(&options.url, &options).await?,
             lookup_host,
-            request_slots: Semaphore::new(options.limits.window),
+            request_slots: RequestSlots::new(options.limits.window),
             options,
         })
     }
@@ -162,8 +165,9 @@ impl Provider {
 
     /// Like [`Self::reach`], but describes what was reached, and through which proxy.
     pub async fn probe(&self, timeout: Duration) -> Result<String, String> {
-        let connect =
-            async |host: &Host| host.connect(Instant::now() + timeout).await.map_err(|it| it.to_string());
+        let connect = async |host: &Host| {
+            host.connect(Instant::now() + timeout, Keepalive::System).await.map_err(|it| it.to_string())
+        };
         let HttpConnection { route, forward, .. } = connect(&self.host).await?;
         if let Some(host) = &self.lookup_host {
             connect(host).await?;
@@ -179,7 +183,7 @@ impl Provider {
     /// Waits for a free request slot. This limits concurrency across the relays of several outboxes in one
     /// process; a single relay already respects the limit.
     pub async fn turn(&self) -> SemaphorePermit<'_> {
-        self.request_slots.acquire().await.expect("the semaphore is never closed")
+        self.request_slots.take_regular().await
     }
 
     /// Returns the conversation that sends the lookup and the request of one attempt to deliver `event`.
@@ -218,6 +222,15 @@ impl HttpConversation<'_> {
     fn setup_deadline(&self) -> Instant {
         Instant::now() + self.left() / 3
     }
+
+    /// A push keeps its slot for as long as its connection is open.
+    fn late_response_wait(&self) -> Duration {
+        if self.event.pushed_by().is_some() { SLOT_KEPT_MAX } else { LATE_RESPONSE_WAIT }
+    }
+
+    fn keepalive(&self) -> Keepalive {
+        if self.event.pushed_by().is_some() { Keepalive::Frequent } else { Keepalive::System }
+    }
 }
 
 impl Conversation for HttpConversation<'_> {
@@ -231,7 +244,7 @@ impl Conversation for HttpConversation<'_> {
             request::post(options, name, self.event).map_err(|reason| Outcome::Rejected { reason })?;
         let connection = match host.idle() {
             Some(connection) => connection,
-            None => host.connect(self.setup_deadline()).await.map_err(unsent)?,
+            None => host.connect(self.setup_deadline(), self.keepalive()).await.map_err(unsent)?,
         };
         self.ready = Some((request, connection));
         Ok(())
@@ -254,9 +267,9 @@ impl Conversation for HttpConversation<'_> {
 
         let exchanging = async {
             if !connection.is_open().await {
-                connection = host.connect(self.setup_deadline()).await?;
+                connection = host.connect(self.setup_deadline(), self.keepalive()).await?;
             }
-            host.exchange(&mut connection, request, self.deadline, LATE_RESPONSE_WAIT).await
+            host.exchange(&mut connection, request, self.deadline, self.late_response_wait()).await
         };
         let response = match exchanging.await {
             Ok(response) => response,
@@ -295,8 +308,10 @@ impl Conversation for HttpConversation<'_> {
         let request = request::lookup(&lookup.url, &self.provider.credentials(), self.event, key)
             .map_err(|reason| Outcome::Rejected { reason })?;
         let until = self.setup_deadline();
-        let asking =
-            async { host.exchange(&mut host.connect(until).await?, request, until, Duration::ZERO).await };
+        let asking = async {
+            host.exchange(&mut host.connect(until, Keepalive::System).await?, request, until, Duration::ZERO)
+                .await
+        };
         let response = asking.await.map_err(|failure| Outcome::Refused {
             reason: format!("the lookup failed: {failure}"),
             retry_after: None,

@@ -14,7 +14,11 @@ pub use crate::embedded::{
     destination::preview as preview_embedded, search::read_bindings as read_embedded_bindings,
 };
 #[cfg(feature = "http")]
-pub use crate::http::{request::preview as preview_http, url::path_digest};
+pub use crate::http::{
+    request::preview as preview_http,
+    slots::{KeptSlot, request_slots},
+    url::path_digest,
+};
 #[cfg(feature = "kafka")]
 pub use crate::kafka::topology::topic_size_limits;
 #[cfg(feature = "kafka")]

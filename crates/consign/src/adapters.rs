@@ -18,11 +18,13 @@ use consign_broker::rabbitmq::{RabbitMqDestination, RabbitMqReceipt, RabbitMqSou
 #[cfg(feature = "rocketmq")]
 use consign_broker::rocketmq::{RocketMqDestination, RocketMqReceipt, RocketMqSource};
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
+use consign_core::event::EventId;
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
 use consign_core::ports::{
     ClaimedEvents, Destination, PublishMode, Readiness, ReportOutcome, Source, SourceFailure,
 };
+use futures_util::future::BoxFuture;
 
 use crate::consumer::SharedSource;
 
@@ -140,6 +142,12 @@ impl Destination for AnyDestination {
         on_each!(self, destination => destination.prefetch(events),
             #[cfg(feature = "http")]
             [Self::Http(effects)] => effects.prefetch(events));
+    }
+
+    fn late_outcome(&self, event: &EventId) -> Option<BoxFuture<'static, Outcome>> {
+        on_each!(self, destination => destination.late_outcome(event),
+            #[cfg(feature = "http")]
+            [Self::Http(effects)] => effects.late_outcome(event))
     }
 }
 

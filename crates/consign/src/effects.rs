@@ -14,7 +14,9 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_broker::internal::request_slots;
 use consign_core::effect::{Attempt, Conversation};
+use consign_core::event::{Event, EventId};
 use consign_core::failure::FailureReason;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
@@ -24,6 +26,7 @@ use consign_store::effect::InDoubtTable;
 use consign_store::effect::internal::{FirstPush, FirstPushes};
 use consign_store::internal::PushCutoff;
 use consign_store::{Backend, Outbox};
+use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -31,8 +34,10 @@ use crate::clock::ProcessClock;
 use crate::draw::SystemDraw;
 
 mod handler;
+mod late;
 
 use handler::{HandlerConversation, PushHandler, check_cutoff};
+use late::LatePushes;
 
 pub use consign_broker::http::*;
 pub use consign_core::effect::{SecondCopy, Verdict};
@@ -47,6 +52,7 @@ pub struct Effects {
     in_doubt: InDoubtTable,
     /// Finds the claimed events that have no record of an earlier call.
     first_pushes: Arc<FirstPushes>,
+    late_pushes: LatePushes,
     clock: ProcessClock,
     /// Set if the outbox pushes directly to a consumer's handler, without a broker.
     handler: Option<Arc<PushHandler>>,
@@ -60,7 +66,15 @@ impl Effects {
     pub fn new<D: Backend>(provider: Arc<Provider>, outbox: &Outbox<D>, clock: ProcessClock) -> Self {
         let in_doubt = outbox.doubts();
         let first_pushes = Arc::new(FirstPushes::new(in_doubt.clone()));
-        Self { provider, in_doubt, first_pushes, clock, handler: None, cutoff: None }
+        Self {
+            provider,
+            in_doubt,
+            first_pushes,
+            late_pushes: LatePushes::default(),
+            clock,
+            handler: None,
+            cutoff: None,
+        }
     }
 
     /// Treats the provider as the handler of `consumer`: only 2xx and 422 count as its decision, and the ids of its
@@ -73,14 +87,19 @@ impl Effects {
         }
     }
 
-    /// Makes the call in its own task, so that a response is recorded even after the relay stops waiting.
+    fn is_push(&self, event: &Event) -> bool {
+        self.handler.is_some() || event.pushed_by().is_some()
+    }
+
+    /// Makes the call in its own task, so that a response is recorded even after the relay stops waiting. Returns the
+    /// outcome only in that case.
     async fn attempt(
         self,
         attempt: Attempt,
         first_push: Option<FirstPush>,
         deadline: Instant,
         to_relay: oneshot::Sender<Outcome>,
-    ) {
+    ) -> Option<Outcome> {
         let outcome = if let Some(handler) = &self.handler {
             let push = handler.as_push(&attempt.event);
             let mut conversation =
@@ -92,9 +111,9 @@ impl Effects {
 
         // `send` returns the outcome if the relay has stopped waiting. No settle will store the provider's
         // response then, so add it to the in-doubt record, where the next attempt finds it.
-        if let Err(Outcome::Confirmed(Proof::Answered(ending)) | Outcome::Declined { ending, .. }) =
-            to_relay.send(outcome)
-            && let Err(error) = self.in_doubt.hear(Arc::clone(&ending)).await
+        let late = to_relay.send(outcome).err()?;
+        if let Outcome::Confirmed(Proof::Answered(ending)) | Outcome::Declined { ending, .. } = &late
+            && let Err(error) = self.in_doubt.hear(Arc::clone(ending)).await
         {
             let event_id = ending.event.id.as_str();
             let reference = ending.answer.done_as();
@@ -103,6 +122,7 @@ impl Effects {
                 "cannot record an HTTP response that arrived after the deadline"
             );
         }
+        Some(late)
     }
 
     async fn call(
@@ -125,8 +145,7 @@ impl Destination for Effects {
         // With a lookup, every call needs its in-doubt record: without one, the next relay would repeat the call
         // instead of asking the provider whether it was executed.
         if options.second_copy == SecondCopy::Harmless && options.lookup.is_none() {
-            let pushes: Vec<_> =
-                events.filter(|event| self.handler.is_some() || event.pushed_by().is_some()).collect();
+            let pushes: Vec<_> = events.filter(|event| self.is_push(event)).collect();
             self.first_pushes.prefetch(&pushes);
         }
     }
@@ -148,14 +167,20 @@ impl Destination for Effects {
         }
 
         // The relays of several outboxes share the provider's request slots.
-        let Ok(_request_slot) = timeout(options.limits.deadline / 3, self.provider.turn()).await else {
+        let slots = request_slots(&self.provider);
+        let Ok(slot) = timeout(options.limits.deadline / 3, slots.take(&event.event_type)).await else {
             return Outcome::Refused { reason: FailureReason::ConcurrencyUsed.into(), retry_after: None };
         };
 
         let token = u128::from_be_bytes(SystemDraw.bits());
-        let attempt = Attempt { event, destination: route.destination, terms: options.terms(), token };
+        let attempt = Attempt {
+            event: Arc::clone(&event),
+            destination: route.destination,
+            terms: options.terms(),
+            token,
+        };
         let (to_relay, mut outcome) = oneshot::channel();
-        tokio::spawn(self.clone().attempt(attempt, first_push, deadline, to_relay));
+        let call = tokio::spawn(self.clone().attempt(attempt, first_push, deadline, to_relay));
         if let Ok(outcome) = timeout_at(deadline + DEADLINE_GRACE, &mut outcome).await {
             return outcome.unwrap_or(Outcome::Unknown(UnknownReason::Abandoned));
         }
@@ -163,7 +188,20 @@ impl Destination for Effects {
         // Close before the last look, so that an outcome is either received here or recorded by the call's
         // task.
         outcome.close();
-        outcome.try_recv().unwrap_or(Outcome::Unknown(UnknownReason::ConfirmTimedOut))
+        if let Ok(outcome) = outcome.try_recv() {
+            return outcome;
+        }
+
+        if self.is_push(&event)
+            && let Some(kept) = slots.keep(slot, &event.event_type)
+        {
+            self.late_pushes.follow(event.id.clone(), call, kept);
+        }
+        Outcome::Unknown(UnknownReason::ConfirmTimedOut)
+    }
+
+    fn late_outcome(&self, event: &EventId) -> Option<BoxFuture<'static, Outcome>> {
+        self.late_pushes.take(event)
     }
 
     /// Always ready: there is no connection to watch, and the relay's circuit breaker detects outages.

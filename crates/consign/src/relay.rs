@@ -19,16 +19,18 @@ use std::time::Duration;
 
 use consign_core::failure::FailureReason;
 use consign_core::internal::{
-    SPACE_IN_ROUTE_KEY, finish_recall, is_denial, withdraw_if_behind, yield_to_wider_reach,
+    SPACE_IN_ROUTE_KEY, finish_recall, free_slot, is_denial, keep_slot, running_push, withdraw_if_behind,
+    yield_to_wider_reach,
 };
-use consign_core::lease::Claim;
-use consign_core::outcome::without_body;
+use consign_core::lease::{Claim, PublishId};
+use consign_core::outcome::{Outcome, UnknownReason, without_body};
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
 use consign_failpoint as failpoint;
 use consign_store::status::route_name;
 use consign_store::{Backend, Outbox};
-use futures_util::{StreamExt, stream::FuturesUnordered};
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, timeout_at};
 
@@ -158,6 +160,8 @@ where
         // Database operations, and one readiness watch per destination.
         let mut pending_inputs: FuturesUnordered<PendingInput> = FuturesUnordered::new();
         let mut publishing = PublishBatcher::new(self.destinations.clone(), self.clock);
+        // The pushes that have timed out, and whose handlers are still running. A shutdown does not wait for them.
+        let mut late_outcomes = FuturesUnordered::new();
         for (name, destination) in &self.destinations {
             pending_inputs.push(first_readiness(name.clone(), Arc::clone(destination)));
         }
@@ -197,14 +201,10 @@ where
             let timer = relay.next_timer();
             tokio::select! {
                 outcomes = publishing.next_outcomes() => {
-                    failpoint::pass("publish.after_outcome");
-                    let now = self.clock.now();
-                    for (id, outcome) in outcomes {
-                        relay.record_outcome(now, id, outcome);
-                    }
-                    // To keep the order, take back the unstarted publishes that follow a failed event.
-                    publishing.withdraw(|id| withdraw_if_behind(&mut relay, now, id));
-                    relay.handle(now, Input::Timer);
+                    late_outcomes.extend(self.record_outcomes(&mut relay, &mut publishing, outcomes));
+                }
+                Some((id, outcome)) = late_outcomes.next(), if !late_outcomes.is_empty() => {
+                    free_slot(&mut relay, self.clock.now(), id, &outcome);
                 }
                 Some(input) = pending_inputs.next(), if !pending_inputs.is_empty() => {
                     claiming &= !matches!(input, Input::Claimed(_) | Input::ClaimFailed(_));
@@ -242,6 +242,34 @@ where
                 () = self.clock.sleep_until(timer) => relay.handle(self.clock.now(), Input::Timer),
             }
         }
+    }
+
+    /// Passes outcomes to the engine. Returns the future outcomes of the pushes that have timed out, and whose
+    /// connections are still open.
+    fn record_outcomes(
+        &self,
+        relay: &mut Relay<SystemDraw>,
+        publishing: &mut PublishBatcher<D>,
+        outcomes: Vec<(PublishId, Outcome)>,
+    ) -> Vec<BoxFuture<'static, (PublishId, Outcome)>> {
+        failpoint::pass("publish.after_outcome");
+        let now = self.clock.now();
+        let mut late_outcomes = Vec::new();
+        for (id, outcome) in outcomes {
+            if matches!(outcome, Outcome::Unknown(UnknownReason::ConfirmTimedOut))
+                && let Some((destination, event)) = running_push(relay, id)
+                && let Some(late) = self.destinations[destination].late_outcome(event)
+            {
+                keep_slot(relay, now, id);
+                late_outcomes.push(late.map(move |outcome| (id, outcome)).boxed());
+            }
+            relay.record_outcome(now, id, outcome);
+        }
+
+        // To keep the order, take back the unstarted publishes that follow a failed event.
+        publishing.withdraw(|id| withdraw_if_behind(relay, now, id));
+        relay.handle(now, Input::Timer);
+        late_outcomes
     }
 
     /// Passes each destination its events of a claim. Routes are resolved only for a destination that reads them.

@@ -18,6 +18,7 @@ pub use crate::relay::cooperation::reach::yield_to_wider_reach;
 pub use crate::relay::failures::recall::{
     EventTypes, POSTPONEMENT_MAX, Recall, RecallKind, allow_waking, finish_recall, poll_recall,
 };
+pub use crate::relay::http::kept::{SLOT_KEPT_MAX, free_slot, keep_slot, running_push};
 use crate::route::{DestinationName, RouteTable};
 pub use crate::statement::scan::sql_tokens;
 
@@ -89,6 +90,11 @@ pub const DENIED: u16 = 403;
 /// Returns whether a row's `last_error` says that the broker denied access.
 pub fn is_denial(reason: &str) -> bool {
     crate::failure::FailureReason::parse(reason).is_denial()
+}
+
+/// Returns whether a row's `last_error` says that its push has only just timed out, and the handler may still succeed.
+pub fn is_slow_handler(reason: &str) -> bool {
+    crate::failure::FailureReason::parse(reason).is_slow_handler()
 }
 
 /// Returns whether a row's `last_error` says that the marker of its push is locked.

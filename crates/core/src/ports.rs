@@ -6,10 +6,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 
 use crate::delivery::{Message, Receipt};
-use crate::event::{Event, NewEvent};
+use crate::event::{Event, EventId, NewEvent};
 use crate::guard::Progress;
 use crate::lease::{Claim, ClaimRequest, Publish};
 use crate::operation::{Operation, StoredMarker};
@@ -176,6 +177,13 @@ pub trait Destination: Send + Sync {
     /// events without publishing it. Must not block.
     fn prefetch(&self, events: &mut ClaimedEvents<'_>) {
         let _ = events;
+    }
+
+    /// Called after a push to a consumer's HTTP handler has timed out. If its connection is still open, returns a future
+    /// for its real outcome. Until then, the push counts towards the destination's concurrency. Must not block.
+    fn late_outcome(&self, event: &EventId) -> Option<BoxFuture<'static, Outcome>> {
+        let _ = event;
+        None
     }
 
     /// Resolves when the destination's readiness differs from `known`.

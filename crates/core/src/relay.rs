@@ -22,7 +22,7 @@ pub(crate) mod broker;
 pub(crate) mod cooperation;
 mod destination;
 pub(crate) mod failures;
-mod http;
+pub(crate) mod http;
 mod log_limiter;
 #[cfg(feature = "mutants")]
 mod mutants;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use consign_config::Config;
 use consign_core::failure::FailureReason;
-use consign_core::internal::{is_locked_marker, is_requested_wait};
+use consign_core::internal::{is_locked_marker, is_requested_wait, is_slow_handler};
 use consign_core::ports::{ParkReason, StoreError};
 use consign_core::relay::pause_reason;
 use consign_core::route::{DestinationName, NoRoute};
@@ -211,7 +211,9 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
     };
 
     let mut age = event.age;
-    let (cause, error) = match (&route, event.last_error) {
+    // A push that has only just timed out has not failed yet. The relay stores another reason if the handler runs on.
+    let last_error = event.last_error.filter(|error| !is_slow_handler(error));
+    let (cause, error) = match (&route, last_error) {
         (_, Some(error)) if error == no_rule => (Cause::NoRoute, error),
         // If this service only consumes, the outbox may belong to a relay with a different config.
         (Err(no_route), error) if config.produces() || error.is_none() && overdue.is_some() => {

@@ -10,9 +10,9 @@
 //! | `database`, `chaos` | the relays' transactions, and the faults of the database and the processes |
 //! | `endpoint`, `response` | the handlers with their markers, and what their responses mean to the relay |
 //! | `observer` | what one relay process has claimed, pushed and received; checks its leases and limits |
-//! | `rules` | checks the table of rules in `core/src/relay/http.rs` (P5 to P9) |
+//! | `rules` | checks the table of rules in `core/src/relay/http.rs` (P5 to P10) |
 //! | `results` | checks what becomes of each event (P1 to P3) |
-//! | `slots` | compares the running handlers with `concurrency` |
+//! | `slots` | the slots that pushes keep after their timeout |
 
 mod chaos;
 mod database;

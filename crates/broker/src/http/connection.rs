@@ -22,6 +22,7 @@ use hyper::HeaderMap;
 use hyper::client::conn::http1::{Builder, SendRequest};
 use hyper::header::{AGE, PROXY_AUTHORIZATION};
 use hyper_util::rt::TokioIo;
+use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::task::JoinSet;
@@ -40,6 +41,33 @@ pub(super) const HEAD_BYTES_MAX: usize = 64 << 10;
 const HEADERS_MAX: usize = 1000;
 /// How long to wait for a pooled connection to finish its previous request.
 const READY_WITHIN: Duration = Duration::from_millis(100);
+
+/// How soon a connection notices that its peer has vanished without closing it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Keepalive {
+    /// The system's default, which is two hours on Linux.
+    System,
+    /// After 30 seconds of silence. The peer's kernel answers the probes, so a slow handler is not affected.
+    Frequent,
+}
+
+impl Keepalive {
+    const IDLE: Duration = Duration::from_secs(10);
+    const INTERVAL: Duration = Duration::from_secs(5);
+    const PROBES: u32 = 4;
+
+    fn apply(self, stream: &TcpStream) -> io::Result<()> {
+        if self == Self::System {
+            return Ok(());
+        }
+        let socket = SockRef::from(stream);
+        // No probe is sent while a request is unacknowledged, and Linux retransmits that for 15 minutes. See tcp(7).
+        #[cfg(target_os = "linux")]
+        socket.set_tcp_user_timeout(Some(Self::IDLE + Self::INTERVAL * Self::PROBES))?;
+        let probes = TcpKeepalive::new().with_time(Self::IDLE).with_interval(Self::INTERVAL);
+        socket.set_tcp_keepalive(&probes.with_retries(Self::PROBES))
+    }
+}
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ExchangeFailure {
@@ -144,7 +172,11 @@ impl Host {
 
     /// Opens a new connection by `until`: resolves the name, checks the addresses, connects to the provider
     /// or its proxy, and starts TLS. Sends no byte of a request.
-    pub async fn connect(&self, until: Instant) -> Result<HttpConnection, ExchangeFailure> {
+    pub async fn connect(
+        &self,
+        until: Instant,
+        keepalive: Keepalive,
+    ) -> Result<HttpConnection, ExchangeFailure> {
         let mut route = self.url.to_string();
         let connecting = async {
             let (mut addresses, proxy) = self.route(self.resolve().await?)?;
@@ -160,7 +192,7 @@ impl Host {
                     })?;
                 }
             }
-            self.connect_to(addresses, proxy, &route).await
+            self.connect_to(addresses, proxy, &route, keepalive).await
         };
         let connected = timeout_at(until, connecting).await;
         connected.unwrap_or_else(|_| Err(unsent_failure("timed out while connecting"))).map_err(|failure| {
@@ -177,13 +209,19 @@ impl Host {
         mut addresses: Vec<SocketAddr>,
         proxy: Option<&Proxy>,
         route: &str,
+        keepalive: Keepalive,
     ) -> Result<HttpConnection, ExchangeFailure> {
         {
             let mut unresponsive = lock(&self.unresponsive);
             unresponsive.retain(|address| addresses.contains(address));
             addresses.sort_by_key(|address| unresponsive.iter().position(|it| it == address));
         }
-        let start = |stream| async move { self.start(stream, proxy, route).await.map_err(Failed::Handshake) };
+        let start = |stream| async move {
+            if let Err(error) = keepalive.apply(&stream) {
+                tracing::debug!(%error, route, "cannot shorten the TCP keepalive; the connection uses the system's default");
+            }
+            self.start(stream, proxy, route).await.map_err(Failed::Handshake)
+        };
         connect_with(addresses, NEXT_ADDRESS_AFTER, unsent_failure, start).await
     }
 

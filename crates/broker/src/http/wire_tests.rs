@@ -272,7 +272,7 @@ async fn a_connection_in_constant_use_is_not_reused_beyond_its_maximum_age() {
     let (address, _) = serve(Vec::new()).await;
     let options = options(&format!("http://{address}/"));
     let host = Host::new(&options.url, &options).await.unwrap();
-    host.keep(host.connect_to(vec![address], None, "").await.unwrap());
+    host.keep(host.connect_to(vec![address], None, "", Keepalive::System).await.unwrap());
     tokio::time::pause();
     let young = host.idle().expect("a new connection is reused");
 
@@ -292,7 +292,7 @@ async fn the_request_after_an_unanswered_one_goes_to_another_address() {
     let mut answered = Vec::new();
     for _ in 0..2 {
         let addresses = if answered.is_empty() { vec![broken] } else { vec![broken, working] };
-        let mut connection = host.connect_to(addresses, None, "").await.unwrap();
+        let mut connection = host.connect_to(addresses, None, "", Keepalive::System).await.unwrap();
         let request = request::HttpRequest::default();
         answered.push(host.exchange(&mut connection, request, Instant::now() + MINUTE, MINUTE).await.is_ok());
     }

@@ -54,7 +54,7 @@ sections! {
         /// With a URL in `push_to`: the only status that acknowledges a push, such as 204. Any other 2xx is retried, because
         /// it may come from a proxy or a stub. Without this key, every 2xx but an HTML page is a success.
         pub success_status: Option<u64>,
-        /// With a URL in `push_to`: the maximum number of concurrent requests of each process, 1 to 1000. Default: 8.
+        /// With a URL in `push_to`: the maximum number of handlers that each process runs at once, 1 to 1000. Default: 8.
         pub concurrency: Option<u64>,
         /// With `push_to`: pushes a message only after the previous one of its aggregate has succeeded. `relay.mode`
         /// then defaults to `"ordered"`, and can have no other value.

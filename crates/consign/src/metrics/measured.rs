@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
+use consign_core::event::EventId;
 use consign_core::internal::NO_SUBSCRIBER;
 use consign_core::lease::{Claim, ClaimRequest, Publish};
 use consign_core::outcome::Outcome;
@@ -18,6 +19,7 @@ use consign_core::ports::{
 use consign_core::route::{DestinationName, RouteTable};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
+use futures_util::future::BoxFuture;
 
 use super::catalog::{
     ACCEPTING, CLAIM_DURATION, CLAIMS, EVENT_DELAY, IN_FLIGHT, PUBLISH_DURATION, PUBLISHES, SETTLE_DURATION,
@@ -252,6 +254,10 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
 
     fn prefetch(&self, events: &mut ClaimedEvents<'_>) {
         self.destination.prefetch(events);
+    }
+
+    fn late_outcome(&self, event: &EventId) -> Option<BoxFuture<'static, Outcome>> {
+        self.destination.late_outcome(event)
     }
 }
 

@@ -25,6 +25,9 @@ const WAITING_FOR_ROUTE: &str = " (waits for the recovery of route ";
 pub const RETRY_LATER_REMARK: &str = " and `Retry-After`";
 /// Part of the protocol of the client packages: their answer begins with this text if a push cannot lock its marker.
 const LOCKED_MARKER: &str = "the marker is locked:";
+/// The details of [`FailureReason::Unknown`] while a push keeps its slot: soon after its timeout, and later.
+pub(crate) const HANDLER_SLOW: &str = "the handler is still running after the timeout";
+pub(crate) const HANDLER_OVERDUE: &str = "the handler has not answered long after the timeout";
 const EXHAUSTED: &str = "given up after ";
 
 /// The reasons without a detail: the start that identifies each in a short column, and the rest of its text.
@@ -160,9 +163,16 @@ impl<'a> FailureReason<'a> {
         cause.split(' ').next().and_then(|code| code.parse().ok()) == Some(crate::internal::DENIED)
     }
 
-    /// Returns whether another transaction has locked the marker of a push, as a stuck handler does.
+    /// Returns whether another transaction has locked the marker of a push, as a stuck handler does. The relay that
+    /// waits for that handler knows this without a further push.
     pub(crate) fn is_locked_marker(self) -> bool {
         matches!(self, Self::HandlerFailed(answer) if answer.contains(LOCKED_MARKER))
+            || matches!(self, Self::Unknown(HANDLER_OVERDUE) | Self::Other(HANDLER_OVERDUE))
+    }
+
+    /// Returns whether a push has only just timed out, and its handler may still succeed.
+    pub(crate) fn is_slow_handler(self) -> bool {
+        self == Self::Unknown(HANDLER_SLOW)
     }
 
     /// Returns whether the handler of a push has asked for a later retry, or has answered 429.

@@ -3,21 +3,23 @@
 //!
 //! `state` divides the events into failure `domain`s. `queue` sorts the claimed rows, `schedule` chooses the next one, and
 //! `judge` decides what its answer means, with the `evidence` of other calls. Rows stay in their table during an outage
-//! (`wait`), and while the receiver is too slow for them (`throughput`).
+//! (`wait`), and while the receiver is too slow for them (`throughput`). `kept` follows the handlers that outlast their push.
 //!
 //! For pushes, each event type is a domain, and these are the rules:
 //!
 //! | Question | Rule | In |
 //! |---|---|---|
 //! | Which type is next? | The one with the fewest running calls. The last slot is for a type that has none. | `schedule` |
-//! | Which of its events? | One due retry, then the oldest. No event passes a queued, untried one of its aggregate. | `schedule` |
+//! | Which of its events? | One due retry, then the oldest. No event passes a queued, untried one of its aggregate, unless that waits for a kept slot. | `schedule` |
 //! | What does a failure delay? | Its event. A run of failures, a 429, or a 503 with `Retry-After` delay its type. That 503 delays the endpoint if all types fail. | `judge` |
 //! | Is it an attempt? | Not if the handler asks to wait, or if nothing else succeeds. | `judge` |
 //! | What if a type is slow? | The events that it cannot start within their lease are postponed. | `throughput` |
+//! | What if a push times out? | It keeps its slot until its connection ends. If all slots are kept, one extra slot serves the other types. | `kept` |
 
 mod domain;
 mod evidence;
 mod judge;
+pub(crate) mod kept;
 mod queue;
 mod schedule;
 mod state;

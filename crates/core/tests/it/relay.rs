@@ -5,6 +5,7 @@ mod claiming;
 mod drain;
 mod handover;
 mod http_outages;
+mod long_handlers;
 mod ordering;
 mod outcome;
 mod pausing;

@@ -31,7 +31,8 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
             let severity = if group.age >= SLOW_HANDLER_MAX { Severity::Error } else { Severity::Warning };
             let fix = format!(
                 "if the handler of {} should have finished by now, restart its process or end its database session, \
-                 and give its calls a timeout; the relay retries by itself",
+                 and give its calls a timeout; if it needs this long, raise relay.publish_deadline_seconds; the relay \
+                 retries by itself",
                 event_types(group)
             );
             ("push-marker-locked", severity, fix)

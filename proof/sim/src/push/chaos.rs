@@ -23,7 +23,7 @@ impl Run<'_> {
         let relay = self.draw.index(self.processes.len());
         let Some(process) = &self.processes[relay] else { return };
         let id = process.id;
-        let requests: Vec<_> = process.connections.values().map(|(request, _)| *request).collect();
+        let requests: Vec<_> = process.connections.values().map(|connection| connection.request).collect();
         match self.draw.below(10) {
             0 if self.inject(Fault::Crashes, 100) => self.replace(relay, "is killed"),
             1 if self.inject(Fault::Pauses, 100) => self.pause(relay),

@@ -90,6 +90,8 @@ impl Run<'_> {
             let row = number(settlement.id());
             let was_pushed =
                 self.process_of(sender).is_some_and(|process| process.observer.has_response(settlement));
+            let has_timed_out =
+                self.process_of(sender).is_some_and(|process| process.observer.has_timed_out(settlement));
             self.log.met.meet_if(was_pushed && *answer == Settled::Fenced, Met::Fenced);
             if *answer != Settled::Applied {
                 continue;
@@ -104,7 +106,7 @@ impl Run<'_> {
                     if !why.is_empty() {
                         event.last_error = Some(why.clone());
                     }
-                    if was_pushed {
+                    if was_pushed && !has_timed_out {
                         event.retry_at = self.log.now.plus(*delay);
                     }
                 }

@@ -20,6 +20,7 @@ use crate::store::number;
 use super::response::Response;
 use super::rules::{Expectations, TypeHistory};
 use super::scenario::{Scenario, TIMEOUT, TYPES_MAX};
+use super::slots::KeptSlots;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
@@ -54,6 +55,7 @@ pub(super) struct Observer<'r> {
     pub scenario: &'r Scenario,
     /// The rows in the order of their claims.
     pub held: Vec<HeldRow>,
+    pub kept: KeptSlots,
     pub types: [TypeHistory; TYPES_MAX],
     /// The time and the attempt number of each row's last failure in this process.
     pub last_failures: BTreeMap<usize, (Monotonic, u32)>,
@@ -75,6 +77,7 @@ impl<'r> Observer<'r> {
         Self {
             scenario,
             held: Vec::new(),
+            kept: KeptSlots::default(),
             types: Default::default(),
             last_failures: BTreeMap::new(),
             endpoint_paused_until: None,
@@ -189,6 +192,7 @@ impl<'r> Observer<'r> {
         if mode == PublishMode::Window {
             self.check_turn(log, position);
         }
+        self.check_slot(log, position, mode);
         self.check_pauses(log, position);
         self.types[self.held[position].event_type].was_pushed = true;
         self.held[position].progress = Progress::Running { id, since: log.now };
@@ -200,6 +204,9 @@ impl<'r> Observer<'r> {
                 && running == id
             {
                 self.held[position].progress = Progress::Answered(response);
+                if response == Response::TimedOut {
+                    self.keep_slot(log.now, id, position);
+                }
                 return self.expect_consequences(log, position, since, response);
             }
         }
@@ -245,6 +252,12 @@ impl<'r> Observer<'r> {
         let leases = self.held.len();
         let agrees = leases == counted || self.has_abandoned(log.now);
         require!(log, "B2", None, agrees, "the relay has {leases} leases, but its engine counts {counted}");
+    }
+
+    /// Returns whether the settlement records a timeout, after which a recall may bring the row back early.
+    pub fn has_timed_out(&self, settlement: &Settlement) -> bool {
+        self.position_of(settlement)
+            .is_some_and(|position| self.held[position].progress == Progress::Answered(Response::TimedOut))
     }
 
     /// Returns whether the settlement records the response to a push.

@@ -1,4 +1,4 @@
-//! Checks the table of rules in `core/src/relay/http.rs`. P5 to P9 are its five rows.
+//! Checks the table of rules in `core/src/relay/http.rs`. P5 to P10 are its six rows.
 //!
 //! The engine's queue is not visible from outside, because a release appears only with the next settle. So if a push
 //! passes a row that should have gone first, that row is only marked. The rule is broken if the row is pushed later
@@ -10,6 +10,8 @@
 use std::time::Duration;
 
 use consign_core::failure::FailureReason;
+use consign_core::lease::PublishId;
+use consign_core::ports::PublishMode;
 use consign_core::settle::Transition;
 use consign_core::time::Monotonic;
 
@@ -21,6 +23,7 @@ use super::observer::{HeldRow, Observer, Progress};
 use super::response::Response;
 use super::scenario::{TIMEOUT, TYPES_MAX};
 use super::situations::Met;
+use super::slots::KeptPush;
 
 /// This many failures in a row open the circuit of a type.
 const FAILURES_TO_OPEN: u32 = 5;
@@ -87,6 +90,7 @@ impl Observer<'_> {
 
         let mut running = [0; TYPES_MAX];
         self.running().for_each(|held| running[held.event_type] += 1);
+        self.kept.at(log.now).for_each(|push| running[push.event_type] += 1);
         let has_several_types = self.types.iter().filter(|history| history.was_pushed).count() > 1;
         if has_several_types && running.iter().sum::<usize>() + 1 == self.scenario.concurrency {
             require!(
@@ -128,7 +132,9 @@ impl Observer<'_> {
         if waiting.shares_aggregate {
             let precedes =
                 waiting.event.aggregate.id == chosen.event.aggregate.id && waiting.row < chosen.row;
-            let is_passed = precedes && are_untried && self.is_steady(chosen.event_type);
+            let may_await_kept_slot = self.kept.at(log.now).any(|push| push.event_type == waiting.event_type);
+            let is_passed =
+                precedes && are_untried && self.is_steady(chosen.event_type) && !may_await_kept_slot;
             // The engine does not keep the rule here: a queue of one type stays in the order of its claims.
             let is_known_gap = !was_claimed_first && waiting.event_type == chosen.event_type;
             log.met.meet_if(is_passed && is_known_gap, Met::PassedReturnedEvent);
@@ -144,7 +150,9 @@ impl Observer<'_> {
 
         // An event joins the backlog of an outage if its aggregate has rows there, and a backlog goes first.
         let has_no_backlog = (0..TYPES_MAX).all(|event_type| self.is_steady(event_type));
-        let mut retries = self.running().filter(|held| self.is_retry(held));
+        let kept_retries = self.kept.at(log.now).filter(|push| push.is_retry).map(|push| push.event_type);
+        let running_retries = self.running().filter(|held| self.is_retry(held)).map(|held| held.event_type);
+        let mut retries = running_retries.chain(kept_retries);
         match (self.is_retry(chosen), self.is_retry(waiting)) {
             (false, false) => (was_claimed_first && (has_no_backlog || !chosen.shares_aggregate))
                 .then_some(("P6", "it was claimed later")),
@@ -156,10 +164,44 @@ impl Observer<'_> {
             (true, false) => {
                 log.met.meet(Met::RetryFirst);
                 retries
-                    .any(|held| held.event_type == chosen.event_type)
+                    .any(|event_type| event_type == chosen.event_type)
                     .then_some(("P6", "it is a retry, and another retry of its type was running"))
             }
             (true, true) => None,
+        }
+    }
+
+    /// Checks P10 when the row at `position` is pushed: the handlers stay within their limit.
+    pub(super) fn check_slot(&self, log: &mut RunLog, position: usize, mode: PublishMode) {
+        let held = &self.held[position];
+        let kept = || self.kept.at(log.now);
+        let running = self.running().count();
+        let handlers = running + kept().count();
+        // A row whose lease has expired twice is the only one that its relay holds, and may always take the extra slot.
+        let is_alone = mode == PublishMode::Quarantine;
+        let may_take_extra =
+            running == 0 && (is_alone || kept().all(|push| push.event_type != held.event_type));
+        let runs_twice = !is_alone && kept().any(|push| push.row == held.row);
+
+        let row = Some(held.row);
+        let is_full = handlers >= self.scenario.concurrency;
+        require!(log, "P10", row, !is_full || may_take_extra, "{handlers} other handlers may be running");
+        let is_excused = self.scenario.faults != Faults::NONE;
+        require!(log, "P10", row, !runs_twice || is_excused, "pushed while its handler is still running");
+        log.met.meet_if(is_full, Met::ExtraSlot);
+    }
+
+    pub(super) fn keep_slot(&mut self, now: Monotonic, id: PublishId, position: usize) {
+        let held = &self.held[position];
+        let push = KeptPush { row: held.row, event_type: held.event_type, is_retry: self.is_retry(held) };
+        self.kept.time_out(now, id, push, self.scenario.concurrency);
+    }
+
+    /// A success after the timeout closes the circuits like any other, but is no evidence against other events.
+    pub(super) fn record_late_response(&mut self, log: &mut RunLog, id: PublishId, response: Response) {
+        if let Some(push) = self.kept.free(log.now, id).filter(|_| response == Response::Accepted) {
+            log.met.meet(Met::LateSuccess);
+            self.record_recovery(push.event_type);
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::Event;
-use consign_core::internal::allow_waking;
+use consign_core::internal::{allow_waking, free_slot, keep_slot};
 use consign_core::lease::{Publish, PublishId};
 use consign_core::ports::{PublishMode, Readiness};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
@@ -26,7 +26,6 @@ use super::response::Response;
 use super::results::has_bounded_delay;
 use super::scenario::{CONSUMER, PlannedEvent, Scenario};
 use super::situations::Met;
-use super::slots::Slots;
 
 /// Number of steps without time advancing that counts as an endless loop.
 const STEPS_PER_MOMENT_MAX: u32 = 4_000;
@@ -80,13 +79,19 @@ pub(super) struct EventState {
 }
 
 #[derive(Debug)]
+pub(super) struct Connection {
+    pub request: Request,
+    event: Arc<Event>,
+    has_timed_out: bool,
+}
+
+#[derive(Debug)]
 pub(super) struct Process<'r> {
     pub id: ProcessId,
     engine: Relay<Seeded>,
     pub observer: Observer<'r>,
-    slots: Slots,
-    /// The requests whose connection is open. The event is `None` once the request has timed out.
-    pub connections: BTreeMap<PublishId, (Request, Option<Arc<Event>>)>,
+    /// The requests whose connection is open.
+    pub connections: BTreeMap<PublishId, Connection>,
     pub paused_until: Monotonic,
 }
 
@@ -209,7 +214,7 @@ impl<'r> Run<'r> {
     }
 
     fn start(&mut self, relay: usize) {
-        let Scenario { settings, concurrency, can_wake, .. } = self.scenario;
+        let Scenario { settings, can_wake, .. } = self.scenario;
         let draw = Seeded::new(self.draw.number());
         let mut engine = Relay::new(settings.clone(), self.scenario.routes(), draw, self.log.now);
         if *can_wake {
@@ -221,7 +226,6 @@ impl<'r> Run<'r> {
             id: ProcessId { relay, incarnation: self.draw.number() },
             engine,
             observer: Observer::new(self.scenario),
-            slots: Slots::new(*concurrency),
             connections: BTreeMap::new(),
             paused_until: self.log.now,
         });
@@ -279,31 +283,32 @@ impl<'r> Run<'r> {
 
         let Some(process) = &mut self.processes[sender.relay] else { return };
         process.observer.record_push(self.log, id, mode, &publish);
-        process.connections.insert(id, (request, Some(publish.event)));
-        let excess = process.slots.take(now, id, self.events[row].plan.event_type);
-        self.log.met.meet_if(excess > 0, Met::HandlersAboveLimit);
+        process.connections.insert(id, Connection { request, event: publish.event, has_timed_out: false });
     }
 
-    /// Reports the first response or timeout of a request to the engine. The connection stays open after a timeout.
+    /// Reports a response or the timeout of a request to the engine. The connection stays open after a timeout.
     fn receive_response(&mut self, request: Request, response: Response) {
+        let now = self.log.now;
         let Request { sender, id, row } = request;
         let Some(process) = &mut self.processes[sender.relay] else { return };
-        let Some((_, event)) = process.connections.get_mut(&id) else { return };
-        let event = event.take();
-        if response == Response::TimedOut {
-            process.slots.time_out(self.log.now, id);
-        } else {
-            process.slots.free(id);
-            process.connections.remove(&id);
+        let Some(connection) = process.connections.remove(&id) else { return };
+        let outcome = response.outcome(&connection.event);
+        self.log.note(Actor::Relay(sender.relay), response.word(), Some(row), 0);
+
+        if connection.has_timed_out {
+            self.log.met.meet_if(response != Response::ConnectionLost, Met::HandlerOutlivedRequest);
+            process.observer.record_late_response(self.log, id, response);
+            free_slot(&mut process.engine, now, id, &outcome);
+            return self.feed(sender.relay, Input::Timer);
         }
 
-        let Some(event) = event else {
-            return self.log.met.meet_if(response != Response::ConnectionLost, Met::HandlerOutlivedRequest);
-        };
-        self.log.note(Actor::Relay(sender.relay), response.word(), Some(row), 0);
+        if response == Response::TimedOut {
+            process.connections.insert(id, Connection { has_timed_out: true, ..connection });
+            keep_slot(&mut process.engine, now, id);
+        }
         process.observer.record_response(self.log, id, response);
         self.events[row].failures += u32::from(response.may_be_attempt());
-        self.feed(sender.relay, Input::Outcome(id, response.outcome(&event)));
+        self.feed(sender.relay, Input::Outcome(id, outcome));
     }
 
     /// Returns the process, unless it has ended.

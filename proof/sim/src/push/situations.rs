@@ -5,7 +5,8 @@ pub(super) const GROUP: usize = 4;
 
 crate::situations! {
     4,
-    HandlersAboveLimit "push-handlers-above-limit" "More handlers ran than the limit, because a push that timed out had freed its slot.",
+    ExtraSlot "push-extra-slot" "A push took the extra slot, because pushes that had timed out kept all others.",
+    LateSuccess "push-late-success" "A handler succeeded while its push kept a slot.",
     HandlerOutlivedRequest "push-handler-outlived-request" "A handler answered after its push had timed out.",
     HandlerOutlivedRelay "push-handler-outlived-relay" "A handler ended after its relay had crashed or stopped.",
     MarkerLocked "push-marker-locked" "A push found its marker locked by a handler that was still running.",

@@ -22,7 +22,7 @@ type Exchange = (String, Vec<u8>, u16);
 
 /// An endpoint. It answers 422 to a body with the word `reject`, and 500 to one with `fail`, until it is fixed.
 /// With the word `later`, it also asks for a retry in an hour. With `locked`, it fails as a client package does
-/// while the marker is locked.
+/// while the marker is locked. To `["hang"]`, it answers only once it is fixed.
 pub struct Handler {
     pub url: String,
     state: Arc<Mutex<State>>,
@@ -100,6 +100,9 @@ async fn serve(mut stream: BufReader<TcpStream>, state: Arc<Mutex<State>>) -> Op
             state.exchanges.push((head, body, status));
             status
         };
+        while text.starts_with(r#"["hang""#) && !state.lock().unwrap().is_fixed {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
         let retry_after = if text.contains("later") { "retry-after: 3600\r\n" } else { "" };
         let answer =
             if status == 500 && text.contains("locked") { locked_marker_answer() } else { String::new() };

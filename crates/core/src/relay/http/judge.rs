@@ -141,7 +141,11 @@ fn is_answer(reason: &str) -> bool {
 impl<D: RandomSource> Relay<D> {
     pub(crate) fn judge_call(&mut self, now: Monotonic, id: PublishId, publish: InFlight, outcome: Outcome) {
         let name = &publish.route.destination.clone();
-        let call = self.http(name).calls.remove(&id).expect("every publish of this policy is a call");
+        let http = self.http(name);
+        let call = http.calls[&id];
+        if !http.kept.contains_key(&id) {
+            http.calls.remove(&id);
+        }
         self.settle_call(now, publish, call, outcome);
 
         // A probe that neither closed nor reopened its circuit was inconclusive, so allow another.
@@ -284,6 +288,7 @@ impl<D: RandomSource> Relay<D> {
         self.note_failure(now, &publish, &failure, blame.is_strike);
 
         let to = self.choose_transition(&publish, &failure, blame);
+        let to = self.wait_for_handler(&publish, call, to);
         let event = &publish.pending.event.id;
         if let Transition::Retry { delay, .. } | Transition::Release { delay, .. } = to {
             self.http(name).record_release(now, event, delay);

@@ -154,7 +154,8 @@ impl<D: RandomSource> Relay<D> {
             } else {
                 blocked.entry((domain, group.is_risky())).or_default()
             };
-            rows.push(ReviewedRow { claim, route, domain, group, turn });
+            let is_stalled = self.http(name).is_stalled(domain);
+            rows.push(ReviewedRow { claim, route, domain, group, turn, is_stalled });
         }
         for ((domain, _), rows) in blocked {
             kept.extend(self.choose_probe(now, name, domain, rows));

@@ -24,6 +24,8 @@ pub(super) struct ReviewedRow {
     pub(super) domain: DomainId,
     pub(super) group: EventGroup,
     pub(super) turn: CallTurn,
+    /// Whether the row's type waits for a kept slot. Events of other types then do not wait for the row.
+    pub(super) is_stalled: bool,
 }
 
 impl ReviewedRow {
@@ -121,7 +123,10 @@ impl HttpPolicy {
     /// Returns the position in the queue of the row to call next, if a slot is free for it.
     pub(super) fn next_call(&self) -> Option<usize> {
         if self.calls.len() >= self.limits.window {
-            return None;
+            // While all slots are kept (`kept.rs`), one extra slot serves the types that keep none.
+            let has_extra_slot = self.calls.len() == self.kept.len();
+            let keeps_none = |id| self.calls.values().all(|call| call.domain != id);
+            return has_extra_slot.then(|| self.next_by_turn(keeps_none)).flatten();
         }
         if !self.has_several_types() {
             return self.next_by_turn(|_| true);
@@ -196,7 +201,11 @@ pub(super) fn predecessors(rows: &[ReviewedRow], lease: Duration) -> Vec<Option<
 
     let mut latest = HashMap::new();
     for position in oldest_first {
-        predecessors[position] = rows[position].aggregate().and_then(|it| latest.insert(it, position));
+        let Some(aggregate) = rows[position].aggregate() else { continue };
+        predecessors[position] = latest.get(&aggregate).copied();
+        if !rows[position].is_stalled {
+            latest.insert(aggregate, position);
+        }
     }
     predecessors
 }

@@ -20,6 +20,7 @@ use crate::route::{DestinationName, Limits, RouteTable};
 use crate::time::Monotonic;
 
 use super::domain::{CallTurn, EventGroup, FailureDomain};
+use super::kept::KeptSlot;
 use super::schedule::CallSchedule;
 use super::wait::Waking;
 
@@ -70,8 +71,10 @@ impl CallRole {
 #[derive(Debug)]
 pub(crate) struct HttpPolicy {
     pub(crate) limits: Limits,
-    /// The calls in flight.
+    /// The calls that have a slot: those in flight, and those in `kept`.
     pub(super) calls: BTreeMap<PublishId, CallRole>,
+    /// The pushes that keep their slot after their timeout (`kept.rs`).
+    pub(super) kept: BTreeMap<PublishId, KeptSlot>,
     /// When the latest answered call started. A request that cannot be sent resets it.
     pub(super) last_answer: Option<Monotonic>,
     domains: Vec<FailureDomain>,
@@ -104,6 +107,7 @@ impl HttpPolicy {
         Self {
             limits,
             calls: BTreeMap::new(),
+            kept: BTreeMap::new(),
             last_answer: None,
             domains: vec![FailureDomain::new(now, None)],
             by_type: BTreeMap::new(),
@@ -115,6 +119,7 @@ impl HttpPolicy {
     }
 
     pub(crate) fn expire(&mut self, now: Monotonic) {
+        self.expire_kept_slots(now);
         for domain in &mut self.domains {
             domain.throughput.expire(now);
         }
@@ -124,10 +129,11 @@ impl HttpPolicy {
         self.waking.record_claim(began, claimed.more && !claimed.claims.is_empty());
     }
 
-    /// Returns the end of the pause after an outage, or the next review, which may find that a type is slow.
+    /// Returns the end of the pause after an outage or of a kept slot, or the next review, which may find that a type is
+    /// slow.
     pub(crate) fn next_timer(&self) -> Option<Monotonic> {
-        let review = self.schedule.next_review().filter(|_| self.has_several_types());
-        self.waking.timer().into_iter().chain(review).min()
+        let review = self.schedule.next_review().filter(|_| self.must_find_other_types());
+        self.waking.timer().into_iter().chain(review).chain(self.kept.values().map(KeptSlot::ends)).min()
     }
 
     /// Returns the event's domain, and creates it for the first push of a type.
@@ -163,8 +169,15 @@ impl HttpPolicy {
         self.by_type.len() + usize::from(self.uses_shared_domain) > 1
     }
 
+    /// Returns whether claims must go on behind the backlog of a slow type. A kept slot may stay taken for minutes, so
+    /// the relay then also looks for types that it has not seen yet.
+    pub(super) fn must_find_other_types(&self) -> bool {
+        self.has_several_types() || !self.kept.is_empty()
+    }
+
+    /// Returns the domain whose pace may limit the claims.
     pub(super) fn only_domain(&self) -> Option<DomainId> {
-        (!self.has_several_types()).then_some(DomainId(self.domains.len() - 1))
+        (!self.must_find_other_types()).then_some(DomainId(self.domains.len() - 1))
     }
 
     pub(super) fn domain_ids(&self) -> impl Iterator<Item = DomainId> + use<> {

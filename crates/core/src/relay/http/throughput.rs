@@ -122,6 +122,7 @@ impl<D: RandomSource> Relay<D> {
     /// Queues a row, or postpones it if other destinations need the relay's capacity.
     pub(crate) fn queue_call(&mut self, now: Monotonic, claim: Claim, route: Route) {
         let name = &route.destination;
+        let Some(claim) = self.release_if_running(now, name, claim) else { return };
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
         let id = destination.policy.http_mut().domain_of(now, &self.routes, name, claim.event());
 
@@ -175,7 +176,7 @@ impl<D: RandomSource> Relay<D> {
         name: &DestinationName,
         rows: &mut Vec<ReviewedRow>,
     ) {
-        if self.recall == RecallState::Impossible || !self.http(name).has_several_types() {
+        if self.recall == RecallState::Impossible || !self.http(name).must_find_other_types() {
             return;
         }
         let counts = count_by_domain(rows);

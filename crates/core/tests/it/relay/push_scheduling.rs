@@ -54,7 +54,7 @@ fn with_attempts_max(attempts_max: u32, relays: usize, failure: Outcome) -> Syst
 
 impl System {
     /// Inserts ten healthy events each second.
-    fn run_healthy_traffic(&mut self, length: u64) {
+    pub(super) fn run_healthy_traffic(&mut self, length: u64) {
         for _ in 0..10 * length {
             self.insert("Created", 1);
             self.run(millis(100));
@@ -66,7 +66,7 @@ impl System {
         rows.map(|row| row.waited.unwrap_or(self.now.since(row.created))).max().unwrap()
     }
 
-    fn count_mails(&self, ids: &[usize]) -> usize {
+    pub(super) fn count_mails(&self, ids: &[usize]) -> usize {
         ids.iter().filter(|id| self.rows[**id].event_type == "Mail").count()
     }
 
@@ -75,7 +75,7 @@ impl System {
     }
 
     #[track_caller]
-    fn assert_healthy_events_were_prompt(&self) {
+    pub(super) fn assert_healthy_events_were_prompt(&self) {
         let waited = self.longest_wait("Created");
         assert!(waited <= HEALTHY_WAIT_MAX, "a healthy event waited for {waited:?}");
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_core::internal::{allow_waking, finish_recall, poll_recall};
+use consign_core::internal::{allow_waking, finish_recall, free_slot, keep_slot, poll_recall};
 use consign_core::lease::{Publish, PublishId};
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::{Claimed, Readiness, StoreError};
@@ -50,6 +50,12 @@ pub struct System {
     pub shared_failure: Option<SystemicFailure>,
     /// The calls of the only relay that have no answer yet, with the time at which they end.
     pub hanging: Vec<(Monotonic, PublishId, Outcome)>,
+    /// The types whose handlers outlast the timeout, and then succeed after running for this long.
+    pub long_handlers: Vec<(&'static str, Duration)>,
+    /// Those of the only relay that are running, with their ends and rows.
+    pub running: Vec<(Monotonic, PublishId, usize)>,
+    /// The most such handlers that have run at once.
+    pub running_max: usize,
     /// This many consecutive rows belong to one aggregate.
     pub aggregate_rows: usize,
     /// The ids of all calls, and of the successful ones.
@@ -92,6 +98,9 @@ impl System {
             }),
             shared_failure: None,
             hanging: Vec::new(),
+            long_handlers: Vec::new(),
+            running: Vec::new(),
+            running_max: 0,
             aggregate_rows: 1,
             called: Vec::new(),
             delivered: Vec::new(),
@@ -132,7 +141,14 @@ impl System {
             let mut relay = self.relays.remove(0);
             relay.handle(self.now, Input::Timer);
             for (_, id, outcome) in self.hanging.extract_if(.., |(end, ..)| *end <= self.now) {
+                if self.running.iter().any(|(_, running, _)| *running == id) {
+                    keep_slot(&mut relay, self.now, id);
+                }
                 relay.handle(self.now, Input::Outcome(id, outcome));
+            }
+            for (_, id, row) in self.running.extract_if(.., |(end, ..)| *end <= self.now) {
+                self.delivered.push(row);
+                free_slot(&mut relay, self.now, id, &confirmed());
             }
             self.recall(&mut relay);
             while let Some(command) = relay.next_command() {
@@ -188,6 +204,11 @@ impl System {
     }
 
     fn publish(&mut self, id: PublishId, publish: &Publish) -> Input {
+        let long = self.long_handlers.iter().find(|(event_type, _)| *event_type == publish.event.event_type);
+        if let Some(&(_, duration)) = long {
+            return self.run_long_handler(id, publish, duration);
+        }
+
         let (took, outcome) = if self.failing_types.contains(&publish.event.event_type.as_str()) {
             (Duration::ZERO, self.failure.clone())
         } else {
@@ -206,6 +227,19 @@ impl System {
             return Input::Outcome(id, outcome);
         }
         self.hanging.push((ends, id, outcome));
+        Input::Timer
+    }
+
+    fn run_long_handler(&mut self, id: PublishId, publish: &Publish, duration: Duration) -> Input {
+        let row = publish.event.id.as_str().parse().unwrap();
+        if self.delivered.contains(&row) {
+            return Input::Outcome(id, confirmed());
+        }
+
+        self.called.push(row);
+        self.running.push((self.now.plus(duration), id, row));
+        self.running_max = self.running_max.max(self.running.len());
+        self.hanging.push((publish.deadline, id, timed_out()));
         Input::Timer
     }
 

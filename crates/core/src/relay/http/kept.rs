@@ -1,0 +1,165 @@
+//! Makes `concurrency` limit the handlers that run, and not only the requests.
+//!
+//! A handler may go on after its push has timed out. Such a push therefore *keeps* its slot until its connection answers
+//! or closes, and for [`SLOT_KEPT_MAX`] at most. The timeout is judged like any other, and the row goes back to its table,
+//! because its lease is ending. The relay does not push that event again while the slot is kept.
+//!
+//! Only the adapter knows whether a connection is still open. The relay's caller asks it about each [`running_push`] that
+//! has timed out, calls [`keep_slot`] before it reports that timeout, and later calls [`free_slot`]. These are functions,
+//! so that they stay out of the public API of [`Relay`].
+
+use std::time::Duration;
+
+use crate::event::EventId;
+use crate::failure::FailureReason;
+use crate::failure::reason::{HANDLER_OVERDUE, HANDLER_SLOW};
+use crate::lease::{Claim, PublishId};
+use crate::outcome::Outcome;
+use crate::relay::destination::InFlight;
+use crate::relay::failures::recall::{SHORT_WAIT, Waits};
+use crate::relay::policy::Policy;
+use crate::relay::{Input, Relay};
+use crate::route::DestinationName;
+use crate::settle::Transition;
+use crate::time::{Monotonic, RandomSource};
+
+use super::domain::EventGroup;
+use super::state::{CallRole, DomainId, HttpPolicy};
+
+/// How long a push may keep its slot after its timeout.
+pub const SLOT_KEPT_MAX: Duration = Duration::from_mins(5);
+/// The longest delay of a row whose handler is still running. A shorter timeout shortens it.
+const HANDLER_WAIT_MAX: Duration = Duration::from_secs(15);
+
+/// A push that has timed out, and whose handler may still be running. Its call stays in [`HttpPolicy::calls`].
+#[derive(Debug)]
+pub(super) struct KeptSlot {
+    event: EventId,
+    timed_out: Monotonic,
+}
+
+impl KeptSlot {
+    pub(super) fn ends(&self) -> Monotonic {
+        self.timed_out.plus(SLOT_KEPT_MAX)
+    }
+}
+
+impl HttpPolicy {
+    pub(super) fn expire_kept_slots(&mut self, now: Monotonic) {
+        for (id, _) in self.kept.extract_if(.., |_, slot| now >= slot.ends()) {
+            self.calls.remove(&id);
+            self.schedule.invalidate();
+        }
+    }
+
+    /// Returns whether a type can start no push until a kept slot is freed, which may take minutes.
+    pub(super) fn is_stalled(&self, id: DomainId) -> bool {
+        self.kept.len() >= self.shared_slots() && self.kept.keys().any(|call| self.calls[call].domain == id)
+    }
+
+    fn slot_kept_for(&self, event: &EventId) -> Option<&KeptSlot> {
+        self.kept.values().find(|slot| slot.event == *event)
+    }
+
+    fn handler_wait(&self) -> Duration {
+        self.limits.deadline.clamp(SHORT_WAIT, HANDLER_WAIT_MAX)
+    }
+}
+
+impl<D: RandomSource> Relay<D> {
+    /// Adapts the transition of a call that has just timed out, if it keeps its slot.
+    pub(super) fn wait_for_handler(
+        &self,
+        publish: &InFlight,
+        call: CallRole,
+        mut to: Transition,
+    ) -> Transition {
+        let name = &publish.route.destination;
+        let http = self.destinations[name].policy.http();
+        if http.slot_kept_for(&publish.pending.event.id).is_some()
+            && let Transition::Retry { delay, why } | Transition::Release { delay, why } = &mut to
+        {
+            *delay = http.handler_wait().max(*delay);
+            // An event's first timeout is no problem yet, because its handler may only be slow.
+            if call.group != EventGroup::Retry {
+                *why = FailureReason::Unknown(HANDLER_SLOW).into();
+            }
+            why.push_str(&self.handler_mark(name));
+        }
+        to
+    }
+
+    /// Releases a claimed row if its handler is still running, and otherwise returns it.
+    pub(super) fn release_if_running(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        claim: Claim,
+    ) -> Option<Claim> {
+        let http = self.destinations[name].policy.http();
+        let Some(slot) = http.slot_kept_for(&claim.event.id) else {
+            return Some(claim);
+        };
+
+        // A recall for another handler can bring the row back early.
+        let wait = http.handler_wait();
+        let state = if now.since(slot.timed_out) < wait { HANDLER_SLOW } else { HANDLER_OVERDUE };
+        let why = format!("{}{}", FailureReason::Unknown(state), self.handler_mark(name));
+        self.push_settlement(now, claim.release(wait, why));
+        None
+    }
+
+    /// Returns the end of the reason by which the handler's late success recalls its row (`wait.rs`).
+    fn handler_mark(&self, name: &DestinationName) -> String {
+        match self.waits {
+            Waits::UntilWoken => FailureReason::waiting_mark(name.as_str()),
+            Waits::Short => String::new(),
+        }
+    }
+}
+
+/// Returns the destination and the event of a publish in flight, if it is a push.
+pub fn running_push<D: RandomSource>(
+    relay: &Relay<D>,
+    id: PublishId,
+) -> Option<(&DestinationName, &EventId)> {
+    let publish = relay.destinations.values().find_map(|destination| destination.in_flight.get(&id))?;
+    let name = &publish.route.destination;
+    let event = &publish.pending.event;
+    (!relay.destinations[name].policy.is_broker() && relay.routes.is_push(event, name))
+        .then_some((name, &event.id))
+}
+
+/// Records that the connection of a push is still open after its timeout. The push keeps its slot, unless that is the
+/// extra one.
+pub fn keep_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId) {
+    let Some((name, event)) = running_push(relay, id) else { return };
+    let slot = KeptSlot { event: event.clone(), timed_out: now };
+    let http = relay.http(&name.clone());
+
+    http.expire_kept_slots(now);
+    if http.kept.len() < http.limits.window {
+        http.kept.insert(id, slot);
+    }
+}
+
+/// Records that the connection of a push has answered or closed after its timeout.
+///
+/// A success shows that the handlers work. It cannot make the row SENT, because the lease has ended. The adapter has
+/// stored the answer for the row's next claim, so that row is recalled, and goes ahead of the backlog.
+pub fn free_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId, outcome: &Outcome) {
+    for destination in relay.destinations.values_mut() {
+        let Policy::Http(http) = &mut destination.policy else { continue };
+        let Some(call) = http.kept.remove(&id).and_then(|_| http.calls.remove(&id)) else { continue };
+        http.schedule.invalidate();
+
+        if matches!(outcome, Outcome::Confirmed(_)) {
+            destination.circuit.record_response(now);
+            http.record_response(now, call);
+            if relay.waits == Waits::UntilWoken {
+                http.waking.record_recovery(now, relay.queued_settlements);
+            }
+        }
+    }
+    relay.handle(now, Input::Timer);
+}
