@@ -29,6 +29,7 @@ use crate::stage::{self, LEADER, TABLES};
 pub const PROGRESS_LIMIT: Duration = Duration::from_secs(90);
 pub const SCHEDULED_ROWS: u64 = 5000;
 pub const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const STORE_URL: &str = "CONSIGN__STORE__URL";
 const INIT_CONFIG: &str = "consign.toml";
 /// The processes share one machine, so they cannot all use the port that `init` writes.
 const ANY_PORT: (&str, &str) = ("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0");
@@ -60,6 +61,8 @@ pub struct Links {
 pub struct Deployment {
     pub row: Row,
     pub database: Database,
+    /// The database's URL for consign's processes.
+    pub process_url: String,
     pub destination: Destination,
     pub endpoint: Endpoint,
     /// The relays have the first two slots.
@@ -131,11 +134,16 @@ impl Deployment {
             database.run(&scheduled_rows(row.table)).await?;
         }
 
+        let process_url = if row.fault == Fault::FullServer {
+            create_limited_role(&server, &name, &url).await?
+        } else {
+            url
+        };
         let mut links = Vec::new();
         for program in programs {
-            let (store, store_url) = proxied(&url).await;
+            let (store, store_url) = proxied(&process_url).await;
             let (broker, address) = destination.start_proxies().await?;
-            let mut variables = vec![("CONSIGN__STORE__URL", store_url), (ANY_PORT.0, ANY_PORT.1.into())];
+            let mut variables = vec![(STORE_URL, store_url), (ANY_PORT.0, ANY_PORT.1.into())];
             variables.extend(address);
             links.push(Links { store, broker, host: Host { program: Some(program.clone()), variables } });
         }
@@ -145,6 +153,7 @@ impl Deployment {
             row,
             load: Load::start_shaped(database.clone(), row.table.mode(), shape(row), &mut random),
             database,
+            process_url,
             destination,
             endpoint,
             fleet: Fleet::start(paths, 0, 0)?,
@@ -172,7 +181,8 @@ impl Deployment {
 
     pub fn start_consumer(&mut self) -> Result<()> {
         if self.has_consumer {
-            let host = Host { program: None, variables: vec![(ANY_PORT.0, ANY_PORT.1.into())] };
+            let variables = vec![(STORE_URL, self.process_url.clone()), (ANY_PORT.0, ANY_PORT.1.into())];
+            let host = Host { program: None, variables };
             self.fleet.add_on(Role::Consumer, host)?;
         }
         Ok(())
@@ -229,6 +239,9 @@ impl Deployment {
 
     pub async fn remove(self) -> Result<()> {
         self.server.drop_database(&self.name).await?;
+        if self.row.fault == Fault::FullServer {
+            self.server.run(&format!("DROP ROLE {}", self.name)).await?;
+        }
         self.destination.remove().await
     }
 
@@ -236,6 +249,16 @@ impl Deployment {
     pub fn keep(self) -> String {
         format!("database {} and the logs in {} were kept", self.name, self.folder.keep().display())
     }
+}
+
+/// Creates a PostgreSQL role with the tables' privileges and few connections, and returns `url` with its login. The limit
+/// has the error code of a full server, but does not affect the other rows.
+async fn create_limited_role(server: &Database, name: &str, url: &str) -> Result<String> {
+    server
+        .run(&format!("CREATE ROLE {name} LOGIN PASSWORD '{name}' CONNECTION LIMIT 40 IN ROLE CURRENT_USER"))
+        .await?;
+    let (_, address) = url.split_once('@').context("the database's URL has no user")?;
+    Ok(format!("postgres://{name}:{name}@{address}"))
 }
 
 fn shape(row: Row) -> Shape {

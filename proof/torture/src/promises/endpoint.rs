@@ -3,17 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use anyhow::Result;
 use serde_json::Value;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 use crate::audit::Received;
 use crate::http::{Request, read_request};
 use crate::load::{SECOND_EVENT_TYPE, SECOND_ID_PREFIX, scattered_id};
+
+/// A *job* is an event whose handler can be slow. Its type and its id begin with this. The ledger omits it.
+pub const JOB_PREFIX: &str = "job-";
+/// The size of the application's connection pool, which is the default of node-postgres.
+pub const POOL_SIZE: usize = 10;
 
 const ACCEPTED: &str = "HTTP/1.1 204 No Content\r\n\r\n";
 const UNAVAILABLE: &str = "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n";
@@ -27,6 +34,10 @@ pub enum Behaviour {
     Unavailable,
     /// Answers 503 only for [`SECOND_EVENT_TYPE`].
     SecondTypeUnavailable,
+    /// Each job runs for this long, or until the behaviour changes. A timeout of its push does not stop it.
+    SlowJobs(Duration),
+    /// The same, but every handler needs a connection of the application's pool.
+    SlowJobsInPool(Duration),
 }
 
 /// A request that the endpoint has received.
@@ -41,26 +52,43 @@ pub struct Call {
 
 impl Call {
     fn new(Request { mut headers, body }: Request, behaviour: Behaviour) -> Self {
-        let is_second = headers.get("consign-event-type").is_some_and(|name| name == SECOND_EVENT_TYPE);
-        let prefix = if is_second { SECOND_ID_PREFIX } else { "" };
+        let event_type = headers.remove("consign-event-type").unwrap_or_default();
+        let is_second = event_type == SECOND_EVENT_TYPE;
+        let prefix = id_prefix(&event_type);
         // No event has the number 0, so the audit reports a body without a number.
         let number = serde_json::from_str::<Value>(&body).unwrap_or_default()["number"].as_u64().unwrap_or(0);
         Self {
             event_id: format!("{prefix}{}", scattered_id(number)),
             webhook_id: headers.remove("webhook-id").unwrap_or_default(),
             is_accepted: match behaviour {
-                Behaviour::Working | Behaviour::Silent => true,
+                Behaviour::Working
+                | Behaviour::Silent
+                | Behaviour::SlowJobs(_)
+                | Behaviour::SlowJobsInPool(_) => true,
                 Behaviour::Unavailable => false,
                 Behaviour::SecondTypeUnavailable => !is_second,
             },
             body,
         }
     }
+
+    pub fn is_job(&self) -> bool {
+        self.event_id.starts_with(JOB_PREFIX)
+    }
+}
+
+fn id_prefix(event_type: &str) -> &'static str {
+    match event_type {
+        SECOND_EVENT_TYPE => SECOND_ID_PREFIX,
+        _ if event_type.starts_with(JOB_PREFIX) => JOB_PREFIX,
+        _ => "",
+    }
 }
 
 struct Shared {
     behaviour: watch::Sender<Behaviour>,
     calls: Mutex<Vec<Call>>,
+    pool: Semaphore,
 }
 
 impl Shared {
@@ -85,8 +113,11 @@ impl Endpoint {
         reservation.set_reuseaddr(true)?;
         reservation.bind((Ipv4Addr::LOCALHOST, 0).into())?;
         let address = reservation.local_addr()?;
-        let shared =
-            Arc::new(Shared { behaviour: watch::Sender::new(Behaviour::Working), calls: Mutex::default() });
+        let shared = Arc::new(Shared {
+            behaviour: watch::Sender::new(Behaviour::Working),
+            calls: Mutex::default(),
+            pool: Semaphore::new(POOL_SIZE),
+        });
         let mut endpoint = Self { address, shared, server: JoinSet::new(), _reservation: reservation };
         endpoint.listen().await?;
         Ok(endpoint)
@@ -111,6 +142,11 @@ impl Endpoint {
         self.shared.behaviour.send_replace(behaviour);
     }
 
+    /// Waits for a connection of the application's pool.
+    pub async fn take_connection(&self) -> SemaphorePermit<'_> {
+        self.shared.pool.acquire().await.expect("the semaphore is never closed")
+    }
+
     /// Returns the calls so far, in the order of their arrival.
     pub fn calls(&self) -> Vec<Call> {
         self.shared.calls().clone()
@@ -130,9 +166,19 @@ async fn serve(stream: TcpStream, shared: Arc<Shared>) -> Result<()> {
     let mut stream = BufReader::new(stream);
     let mut behaviour = shared.behaviour.subscribe();
     while let Some(request) = read_request(&mut stream).await? {
-        let call = Call::new(request, *behaviour.borrow());
+        let at_arrival = *behaviour.borrow();
+        let call = Call::new(request, at_arrival);
+        let is_job = call.is_job();
         let answer = if call.is_accepted { ACCEPTED } else { UNAVAILABLE };
         shared.calls().push(call);
+
+        if let Behaviour::SlowJobs(duration) | Behaviour::SlowJobsInPool(duration) = at_arrival {
+            let uses_pool = matches!(at_arrival, Behaviour::SlowJobsInPool(_));
+            let _connection = shared.pool.acquire_many(uses_pool.into()).await?;
+            if is_job {
+                drop(timeout(duration, behaviour.wait_for(|now| *now != at_arrival)).await);
+            }
+        }
         behaviour.wait_for(|now| *now != Behaviour::Silent).await.map(drop)?;
         stream.write_all(answer.as_bytes()).await?;
     }
@@ -165,7 +211,8 @@ pub fn copies(calls: Vec<Call>, event_type: &str) -> Vec<Received> {
     let is_second = event_type == SECOND_EVENT_TYPE;
     calls
         .into_iter()
-        .filter(|call| call.is_accepted && call.event_id.starts_with(SECOND_ID_PREFIX) == is_second)
+        .filter(|call| call.is_accepted && !call.is_job())
+        .filter(|call| call.event_id.starts_with(SECOND_ID_PREFIX) == is_second)
         .map(|call| Received { event_id: call.event_id, body: call.body, ..Received::default() })
         .collect()
 }

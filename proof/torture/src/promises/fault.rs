@@ -2,6 +2,7 @@
 
 mod kafka;
 mod outage;
+mod overload;
 mod push;
 
 use std::ops::Range;
@@ -51,7 +52,10 @@ pub async fn inject(deployment: &mut Deployment) -> Result<()> {
         // The relays differ, so the standby must not win the first election.
         deployment.leader().await?;
     }
-    deployment.start_relay().await?;
+    // `concurrency` applies to each relay, so two would need a larger pool.
+    if fault != Fault::LongHandlers {
+        deployment.start_relay().await?;
+    }
     if fault.delays_topic() {
         // The first election must not count as a wait of the healthy events.
         deployment.leader().await?;
@@ -81,6 +85,9 @@ pub async fn inject(deployment: &mut Deployment) -> Result<()> {
         Fault::Deployment => push::redeploy(deployment).await,
         Fault::HandlerOutage => push::fail_one_handler(deployment).await,
         Fault::EndpointOutage => push::fail_endpoint(deployment).await,
+        Fault::LongHandlers => overload::outlast_timeout(deployment).await,
+        Fault::FullServer => overload::fill_server(deployment).await,
+        Fault::DistantDatabase => overload::postpone_from_afar(deployment).await,
     };
     heal(deployment);
     injected?;

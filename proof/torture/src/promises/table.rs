@@ -8,9 +8,9 @@ use crate::servers::{KAFKA, KAFKA_CLUSTER, RABBITMQ, ROCKETMQ_MASTERS};
 use Broker::{Direct, Kafka, Rabbitmq, Rocketmq};
 use Extra::{EarlierLeader, EarlierStandby, Large, Ordered, Push, Scheduled, SecondTopic, Webhook};
 use Fault::{
-    BrokerCutOff, DatabaseCutOff, DatabaseSilences, Deployment, EndpointOutage, Frozen, HandlerOutage,
-    Killed, LongMissingTopic, LongSilences, LostConnections, MediumSilences, MissingTopic, RefusingMaster,
-    RollingRestart, ShortSilences, SilentNode, TooFewReplicas,
+    BrokerCutOff, DatabaseCutOff, DatabaseSilences, Deployment, DistantDatabase, EndpointOutage, Frozen,
+    FullServer, HandlerOutage, Killed, LongHandlers, LongMissingTopic, LongSilences, LostConnections,
+    MediumSilences, MissingTopic, RefusingMaster, RollingRestart, ShortSilences, SilentNode, TooFewReplicas,
 };
 use Table::{Existing, New};
 
@@ -18,6 +18,7 @@ use Table::{Existing, New};
 const ROWS: &[Row] = &[
     row(RefusingMaster, Rocketmq, Mysql, Existing, &[Scheduled, Webhook]),
     row(RefusingMaster, Rocketmq, Postgres, New, &[Large]),
+    row(FullServer, Rabbitmq, Postgres, New, &[Push]),
     row(LongMissingTopic, Kafka, Mysql, Existing, &[Scheduled, SecondTopic]),
     row(LongMissingTopic, Rabbitmq, Postgres, New, &[SecondTopic]),
     row(LongMissingTopic, Rocketmq, Mysql, New, &[Large]),
@@ -30,6 +31,8 @@ const ROWS: &[Row] = &[
     row(MediumSilences, Kafka, Postgres, New, &[]).gating(),
     row(MediumSilences, Rabbitmq, Mysql, Existing, &[]),
     row(MediumSilences, Rocketmq, Postgres, Existing, &[Large, Scheduled, Webhook]),
+    row(DistantDatabase, Direct, Postgres, New, &[Push]),
+    row(LongHandlers, Direct, Postgres, New, &[Push]).gating(),
     row(EndpointOutage, Direct, Postgres, New, &[Push, Scheduled]),
     row(EndpointOutage, Direct, Mysql, Existing, &[Push]),
     row(EndpointOutage, Rabbitmq, Mysql, New, &[Push, Ordered]),
@@ -127,6 +130,12 @@ pub enum Fault {
     HandlerOutage,
     /// The endpoint answers 503 for all events.
     EndpointOutage,
+    /// A batch of jobs whose handlers outlast the timeout, and share a connection pool with the application's queries.
+    LongHandlers,
+    /// The application takes every connection that the database admits.
+    FullServer,
+    /// A backlog of slow jobs of six types, while a round trip to the database takes 40 ms.
+    DistantDatabase,
 }
 
 impl Fault {

@@ -8,13 +8,14 @@ use tokio::time::timeout;
 
 use super::deployment::{Deployment, PROGRESS_LIMIT, SCHEDULED_ROWS};
 use super::destination::PUSH_CONSUMER;
+use super::endpoint::JOB_PREFIX;
 use super::table::{Extra, Fault, Table};
 use super::writes::{self, Writes};
 use super::{endpoint, second_type};
 use crate::audit::{self, Findings};
 use crate::load::{EVENT_TYPE, SECOND_EVENT_TYPE, SECOND_ID_PREFIX};
 
-/// How long any healthy event may wait beside a missing topic. It allows for a busy machine that stalls a process.
+/// How long any healthy event may wait beside a missing topic or long handlers. It allows for a busy machine that stalls a process.
 const HEALTHY_WAIT_MAX: Duration = Duration::from_secs(20);
 /// The limit of the median wait. It applies only to the long outage, in which one stall cannot move the median.
 const HEALTHY_MEDIAN_MAX: Duration = Duration::from_secs(2);
@@ -110,7 +111,9 @@ impl Verdict {
         let database = &deployment.database;
 
         // The audit expects only the events of the main route.
-        database.run(&format!("DELETE FROM {table} WHERE event_id LIKE '{SECOND_ID_PREFIX}%'")).await?;
+        for prefix in [SECOND_ID_PREFIX, JOB_PREFIX] {
+            database.run(&format!("DELETE FROM {table} WHERE event_id LIKE '{prefix}%'")).await?;
+        }
         if row.pushes_from_queue() {
             database
                 .run(&format!(
@@ -166,7 +169,7 @@ impl Verdict {
         self.healthy_wait_max_seconds = Some(longest.as_secs_f64());
         self.healthy_wait_median_seconds = Some(median.as_secs_f64());
 
-        if fault.delays_topic() && longest > HEALTHY_WAIT_MAX {
+        if (fault.delays_topic() || fault == Fault::LongHandlers) && longest > HEALTHY_WAIT_MAX {
             self.failures.push(format!(
                 "a healthy event waited {longest:.1?}, instead of at most {HEALTHY_WAIT_MAX:?}"
             ));

@@ -63,7 +63,7 @@ impl Writes {
 pub fn per_waiting_row_max(row: Row) -> u64 {
     if row.fault == Fault::Deployment && row.has(Extra::Ordered) {
         PER_ORDERED_BACKLOG_ROW_MAX
-    } else if postpones_main_type(row) || row.fault == Fault::HandlerOutage {
+    } else if postpones_main_type(row) || matches!(row.fault, Fault::HandlerOutage | Fault::LongHandlers) {
         PER_POSTPONED_ROW_MAX
     } else if row.fault.delays_topic() {
         PER_ROW_MAX
@@ -78,7 +78,8 @@ pub fn per_event_max(row: Row) -> u64 {
 }
 
 fn postpones_main_type(row: Row) -> bool {
-    matches!(row.fault, Fault::Deployment | Fault::EndpointOutage) || row.opens_route_circuit()
+    matches!(row.fault, Fault::Deployment | Fault::EndpointOutage | Fault::DistantDatabase)
+        || row.opens_route_circuit()
 }
 
 /// Creates triggers that log each write of a relay in `row_write`. MySQL's own statistics omit some updates.

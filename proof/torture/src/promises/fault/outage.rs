@@ -37,7 +37,11 @@ impl Outage {
         let early = first..deployment.load.next_number();
 
         sleep_until(began + length).await;
-        Self { length, written: first..deployment.load.next_number(), early, ended: unix_time() }
+        Self::ending_now(length, first..deployment.load.next_number(), early)
+    }
+
+    pub fn ending_now(length: Duration, written: Range<u64>, early: Range<u64>) -> Self {
+        Self { length, written, early, ended: unix_time() }
     }
 
     /// Waits for the recovery. Checks that the affected events had to wait, and that the others did not.

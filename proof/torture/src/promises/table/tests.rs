@@ -48,8 +48,9 @@ fn the_rows_without_pushes_cover_every_possible_pair_of_factors() {
 }
 
 #[test]
-fn the_rows_with_pushes_cover_every_pair_of_fault_source_database_and_order() {
-    let rows = select(&["push".into()], false, false).unwrap();
+fn the_outages_of_pushes_cover_every_pair_of_fault_source_database_and_order() {
+    let mut rows = select(&["push".into()], false, false).unwrap();
+    rows.retain(|row| !matches!(row.fault, LongHandlers | FullServer | DistantDatabase));
     let factors = |row: &Row| {
         let source = if row.broker == Direct { word(row.table) } else { "queue".into() };
         vec![word(row.fault), source, word(row.database), format!("ordered={}", row.has(Ordered))]
