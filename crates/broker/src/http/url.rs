@@ -1,7 +1,6 @@
 //! The URL template of an HTTP destination. An event can fill in the path and the query, but never the host.
 
 use std::fmt;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::str::FromStr;
 
 use consign_core::event::Event;
@@ -9,6 +8,7 @@ use hyper::Uri;
 use hyper::header::HeaderValue;
 use hyper::http::uri::{Authority, Scheme};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use ring::digest::{SHA256, digest};
 
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
@@ -122,10 +122,11 @@ impl Url {
 }
 
 /// Returns a number by which the path and the query can be compared. It is too short to reveal a secret in them.
+///
+/// Relays store the number, so it must be the same in every build: the first four bytes of a SHA-256.
 pub fn path_digest(url: &Url) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    url.parts.join("\n").hash(&mut hasher);
-    hasher.finish() & 0xffff_ffff
+    let hash = digest(&SHA256, url.parts.join("\n").as_bytes());
+    u32::from_be_bytes(*hash.as_ref().first_chunk().expect("a SHA-256 has 32 bytes")).into()
 }
 
 impl fmt::Display for Url {
@@ -137,5 +138,18 @@ impl fmt::Display for Url {
 impl fmt::Debug for Url {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, formatter)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The value is from `printf '/hooks/\nevent_type\n?token=a' | sha256sum`.
+    #[test]
+    fn the_digest_of_a_path_is_the_same_in_every_build() {
+        let url: Url = "https://example.com/hooks/{event_type}?token=a".parse().unwrap();
+
+        assert_eq!(path_digest(&url), 0x9d46_8431);
     }
 }
