@@ -65,6 +65,14 @@ pub(crate) mod unit;
 mod value;
 pub(crate) mod version;
 
+/// What single drivers add to the crate's `internal` module.
+pub(crate) mod internal {
+    #[cfg(feature = "mysql")]
+    pub use super::mysql::tls_parameters::{
+        explain_unsupported, is_tls_name, strengthens_tls, translate_tls,
+    };
+}
+
 /// Generates [`Database`] and the dispatch to each driver, from lines of `Variant = module if "feature";`.
 macro_rules! drivers {
     ($($(#[$doc:meta])* $variant:ident = $module:ident if $feature:literal;)*) => {

@@ -5,6 +5,7 @@
 pub use crate::driver::database::{keep_handler_connection, with_own_permits};
 pub use crate::driver::failure::is_missing;
 pub use crate::driver::identity::{ServerIdentity, is_read_only};
+pub use crate::driver::internal::*;
 pub use crate::driver::server_pool::{LoginKey, Servers};
 pub use crate::driver::version::outdated_servers;
 pub use crate::inbox::content::content_findings;

@@ -22,7 +22,7 @@ mod kept_clauses;
 mod migration;
 pub(crate) mod privileges;
 mod statements;
-mod tls_parameters;
+pub(crate) mod tls_parameters;
 pub(crate) mod value;
 mod walk;
 
@@ -30,12 +30,6 @@ pub use connection::{Database, Options};
 
 pub use crate::driver::encryption::Encryption;
 pub use crate::schema::PayloadColumn;
-
-/// Plumbing between consign's own crates. It is not part of the API, and may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::tls_parameters::{explain_unsupported, is_tls_name, strengthens_tls, translate_tls};
-}
 
 pub(super) const DIALECT: Dialect = Dialect(&DEFINITION);
 
