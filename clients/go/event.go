@@ -38,7 +38,7 @@ type Event struct {
 	ID string
 	// Headers become message headers. Their JSON has up to 8 KiB.
 	Headers map[string]string
-	// Delay postpones publishing by up to 365 days, on the database's clock.
+	// Delay postpones publishing by up to 365 days, on the database's clock. A negative delay means now.
 	Delay time.Duration
 	// RoutingKey replaces the routing key or topic of the event's route. It has up to 255 characters.
 	RoutingKey string
@@ -135,8 +135,8 @@ func (s *Store[Tx]) newRow(event Event, headers map[string]string) (r row) {
 		r.add("business_key", "?", r.text("BusinessKey", event.BusinessKey, maxKeyCharacters))
 	}
 	switch delay := event.Delay; {
-	case delay < 0 || delay > maxDelayDays*24*time.Hour:
-		r.err = errors.Join(r.err, fmt.Errorf("the delay is %s, but must be 0 to %d days", delay, maxDelayDays))
+	case delay > maxDelayDays*24*time.Hour:
+		r.err = errors.Join(r.err, fmt.Errorf("the delay is %s, but must be at most %d days", delay, maxDelayDays))
 	case delay > 0 && s.dialect == Postgres:
 		r.add("available_at", "statement_timestamp() + CAST(? AS BIGINT) * INTERVAL '1 microsecond'", delay.Microseconds())
 	case delay > 0:

@@ -17,13 +17,16 @@ public final class EmitOptions {
         this.businessKey = businessKey;
     }
 
-    /** Publishes the event no earlier than this long after {@code emit}, by the database's clock. */
+    /**
+     * Publishes the event no earlier than this long after {@code emit}, by the database's clock. A negative delay means
+     * now.
+     */
     public EmitOptions withDelay(Duration delay) {
-        if (delay.isNegative() || delay.compareTo(DELAY_MAX) > 0) {
+        if (delay.compareTo(DELAY_MAX) > 0) {
             throw new IllegalArgumentException(
-                "the delay is " + delay + ", but must be from 0 to " + DELAY_MAX.toDays() + " days");
+                "the delay is " + delay + ", but must be at most " + DELAY_MAX.toDays() + " days");
         }
-        return new EmitOptions(delay, routingKey, businessKey);
+        return new EmitOptions(delay.isNegative() ? Duration.ZERO : delay, routingKey, businessKey);
     }
 
     /** Overrides the routing key of the event's route. */
