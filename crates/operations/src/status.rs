@@ -210,10 +210,10 @@ async fn read_service(
         problems.extend(cutoffs);
     }
 
-    // This lookup is supplementary, because it reads tables that the config does not name.
+    // The search reads tables that may belong to other services, so its failure says nothing about this one.
     match Box::pin(unread_outbox_findings(config, store)).await {
         Ok(unread) => notes.problems.extend(unread.into_iter().map(RuntimeProblem::from)),
-        Err(error) => notes.raise_failed_lookup(format!("the search for unread outboxes failed: {error:#}")),
+        Err(error) => notes.add_caveat(format!("the search for unread outboxes failed: {error:#}")),
     }
 
     let pauses = pauses.into_iter().map(|pause| pause_row(config, pause, notes)).collect();

@@ -134,3 +134,15 @@ async fn migrate_says_that_a_new_schema_leaves_the_tables_where_they_are() {
     assert!(!migrate.mentions("everything is in place"), "{}", migrate.stderr);
     run_command(&["migrate", "--print"], &separate).assert_stdout(0, &[NOTE]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_locked_outbox_of_another_service_is_only_a_note() {
+    let (deployment, _, separate) = with_both_layouts().await;
+    let pool = &deployment.postgres().pool;
+    let _lock = pool.begin_with("BEGIN; LOCK TABLE public.outbox_event").await.unwrap();
+
+    let status = run_command(&["status"], &separate).unwrapped();
+
+    status.assert_stdout(0, &["OK: no problem found", "the search for unread outboxes failed"]);
+}

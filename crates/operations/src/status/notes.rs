@@ -1,6 +1,6 @@
 //! Collects the notes that `consign status` prints below its tables, and the lookups that failed.
 //!
-//! Any failed lookup makes the verdict "unknown". A *required* lookup also makes the status incomplete, so that the
+//! A failed lookup makes the verdict "unknown". A *required* lookup also makes the status incomplete, so that the
 //! command exits with an error.
 
 use std::fmt::Display;
@@ -25,13 +25,25 @@ pub struct Notes {
 struct Note {
     /// The outbox that the note is about.
     outbox: Option<String>,
-    is_problem: bool,
+    kind: NoteKind,
     text: String,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum NoteKind {
+    Detail,
+    /// Limits what the verdict means, so even the short form of `status` prints it.
+    Caveat,
+    Problem,
 }
 
 impl Notes {
     pub fn texts(&self) -> impl Iterator<Item = &str> {
         self.entries.iter().map(|note| note.text.as_str())
+    }
+
+    pub fn caveats(&self) -> impl Iterator<Item = &str> {
+        self.entries.iter().filter(|note| note.kind == NoteKind::Caveat).map(|note| note.text.as_str())
     }
 
     pub(super) const fn is_complete(&self) -> bool {
@@ -40,12 +52,17 @@ impl Notes {
 
     /// Adds a note that needs no action.
     pub(super) fn inform(&mut self, text: String) {
-        self.entries.push(Note { outbox: None, is_problem: false, text });
+        self.entries.push(Note { outbox: None, kind: NoteKind::Detail, text });
+    }
+
+    /// Adds a note that the reader of the verdict must see, although it does not change the verdict.
+    pub(super) fn add_caveat(&mut self, text: String) {
+        self.entries.push(Note { outbox: None, kind: NoteKind::Caveat, text });
     }
 
     /// Adds a note about a problem. It does not change the exit code.
     pub(super) fn warn(&mut self, text: String) {
-        self.entries.push(Note { outbox: None, is_problem: true, text });
+        self.entries.push(Note { outbox: None, kind: NoteKind::Problem, text });
     }
 
     /// Adds a note about a required lookup that failed.
@@ -108,7 +125,10 @@ impl Notes {
     }
 
     pub(super) fn count_problems(&self, outbox: &str) -> usize {
-        self.entries.iter().filter(|note| note.is_problem && note.outbox.as_deref() == Some(outbox)).count()
+        self.entries
+            .iter()
+            .filter(|note| note.kind == NoteKind::Problem && note.outbox.as_deref() == Some(outbox))
+            .count()
     }
 
     /// Keeps the general notes, and those about the selected outboxes.

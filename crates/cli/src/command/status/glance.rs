@@ -28,6 +28,7 @@ pub fn print(config: &Config, status: &Status, omissions: Option<String>) -> std
     if let hidden @ 1.. = problems.len().saturating_sub(PROBLEMS_SHOWN) {
         notes.push(format!("`consign status --json` lists {}", counted(hidden, "more problem")));
     }
+    notes.extend(status.notes.caveats().map(str::to_owned));
     for report in status.service.iter().flat_map(|service| &service.verification) {
         let reasons =
             report.problems().into_iter().filter(|it| it.kind == VerificationProblemKind::NotVerified);
