@@ -166,7 +166,11 @@ async fn run_parts(
     };
     if role.consumes() && config.consumes() {
         // The tasks below start together, and could take every connection that the server admits.
-        keep_handler_connection(&opened.store.home).await;
+        let mut shutdown = controls.shutdown.clone();
+        tokio::select! {
+            () = keep_handler_connection(&opened.store.home) => {}
+            () = shutdown.requested() => return Ok(Exit::Fine),
+        }
     }
 
     let broker = if role.relays() {
