@@ -6,6 +6,8 @@
 //!
 //! The record is an entry of `consign_process`, so it covers only the outboxes in the database of `[store]`.
 
+mod entry;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -18,6 +20,8 @@ use consign_store::internal::{
 };
 use consign_store::mapping::Identifier;
 use serde::{Deserialize, Serialize};
+
+use entry::Entry;
 
 /// One table, and where its events go. Stored as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,26 +37,13 @@ pub struct RelayedTable {
     pub shares_tables: bool,
 }
 
-/// The stored entry. The tables are in the order of their first record.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-struct Entry {
-    tables: Vec<RelayedTable>,
-}
-
-impl Entry {
-    /// An entry that cannot be parsed counts as empty.
-    fn parse(text: &str) -> Self {
-        serde_json::from_str(text).unwrap_or_default()
-    }
-}
-
 impl RelayedTable {
     /// Returns what the relays of all services in this database have recorded.
     pub async fn read_all(database: &Database) -> Result<Vec<Self>, StoreError> {
         let mut all = Vec::new();
         for (text, shares_tables) in read_entry_of_all_schemas(database, EntrySubject::Destinations).await? {
-            all.extend(Entry::parse(&text).tables.into_iter().map(|table| Self { shares_tables, ..table }));
+            let entry = Entry::parse(Some(&text)).unwrap_or_default();
+            all.extend(entry.tables().map(|table| Self { shares_tables, ..table }));
         }
         Ok(all)
     }
@@ -120,18 +111,15 @@ impl RelayRecorder {
     async fn record(&self, tables: &[RelayedTable]) -> Result<(), StoreError> {
         loop {
             let stored = VersionedEntry::read(&self.home, EntrySubject::Destinations).await?;
-            let before = Entry::parse(stored.text.as_deref().unwrap_or_default());
+            // Another version may need an entry that this one cannot parse.
+            let Some(before) = Entry::parse(stored.text.as_deref()) else { return Ok(()) };
             let mut after = before.clone();
             for table in tables {
-                match after.tables.iter_mut().find(|known| known.table == table.table) {
-                    Some(known) => known.clone_from(table),
-                    None => after.tables.push(table.clone()),
-                }
+                after.set(table);
             }
 
-            let text = serde_json::to_string(&after).expect("all keys of the entry are strings");
             // `replace` returns false if another process has changed the entry since it was read.
-            if after == before || stored.replace(&self.home, &text, None).await? {
+            if after == before || stored.replace(&self.home, &after.to_text(), None).await? {
                 return Ok(());
             }
         }

@@ -32,6 +32,9 @@ pub enum RouteTarget {
         server: String,
         path_digest: u64,
     },
+    /// A kind that a later version has stored.
+    #[serde(other)]
+    Unknown,
 }
 
 /// Returns the targets of all routes of an outbox, including those of direct pushes.
@@ -54,6 +57,7 @@ impl fmt::Display for RouteTarget {
             }
             Self::Queue { server, name } => write!(formatter, "the queue {name:?} at {server}"),
             Self::Endpoint { server, .. } => write!(formatter, "an endpoint at {server}"),
+            Self::Unknown => formatter.write_str("a destination that this version of consign does not know"),
         }
     }
 }
