@@ -30,5 +30,5 @@ pub mod status;
 pub mod stub;
 pub mod topology;
 pub mod trace;
-mod usage;
+pub mod usage;
 pub mod version;

@@ -1,17 +1,23 @@
 //! Decides whether the commands that consign recommends need `--config`.
 //!
 //! After `consign status --config shop.toml`, a hint such as `consign dead list` must name that file too. `main`
-//! records it here once, and `with_config_flag` in `operations` adds it to printed text.
+//! records it here once, and `with_config_flag` in `operations` adds it to printed text. A wrapper that supplies the config,
+//! such as a worker's script, names itself in `CONSIGN_COMMAND` instead.
 
 use std::path::PathBuf;
 
 use clap::{ArgMatches, CommandFactory};
-use consign_operations::internal::set_config_flag;
+use consign_operations::internal::{set_config_flag, set_user_command};
 
 use crate::Cli;
 
-/// Records the config file for printed commands, unless a command without `--config` would read the same file.
+/// Records the wrapper or the config file for printed commands. The file is omitted if a command without `--config`
+/// would read it too.
 pub fn repeat_in_advice(matches: &ArgMatches) {
+    if let Some(words) = std::env::var("CONSIGN_COMMAND").ok().filter(|words| !words.trim().is_empty()) {
+        return set_user_command(words, commands_with_config());
+    }
+
     let Some((_, arguments)) = matches.subcommand() else { return };
     let Ok(Some(file)) = arguments.try_get_one::<PathBuf>("config") else { return };
     let implied = std::env::var_os("CONSIGN_CONFIG").unwrap_or_else(|| "consign.toml".into());

@@ -5,6 +5,7 @@ mod journal;
 use std::fmt;
 use std::io::{self, Write};
 
+use consign_operations::internal::{with_user_command, with_user_command_in_json};
 use consign_operations::output::{self, printable};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::RecordFields;
@@ -70,7 +71,7 @@ struct JsonLines;
 
 impl Write for JsonLines {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let text = output::printable_json(&String::from_utf8_lossy(line));
+        let text = output::printable_json(&with_user_command_in_json(&String::from_utf8_lossy(line)));
         io::stderr().write_all(text.as_bytes()).map(|()| line.len())
     }
 
@@ -98,7 +99,7 @@ impl<'writer> FormatFields<'writer> for PrintableFields {
     fn format_fields<R: RecordFields>(&self, mut writer: Writer<'writer>, fields: R) -> fmt::Result {
         let mut text = String::new();
         DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
-        writer.write_str(&printable(&text))
+        writer.write_str(&printable(&with_user_command(&text)))
     }
 }
 

@@ -194,6 +194,7 @@ fn run() -> ExitCode {
         // These commands open many clients, and each would log that it has connected.
         #[cfg(all(unix, feature = "tools"))]
         Command::Bench(_) | Command::Lab(_) => Some("warn"),
+        Command::Run(ref arguments) => arguments.default_log_filter(),
         _ => None,
     });
     lookup::configure(cli.command.process(), cli.lookup_timeout.unwrap_or(lookup::DEFAULT_TIMEOUT));
@@ -293,7 +294,7 @@ fn exit_of(error: &anyhow::Error) -> Exit {
         }
         cause.is::<ConfigError>()
     });
-    if is_usage { Exit::Usage } else { Exit::Failed }
+    if is_usage || error.is::<command::usage::Usage>() { Exit::Usage } else { Exit::Failed }
 }
 
 #[cfg(test)]

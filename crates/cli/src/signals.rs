@@ -39,6 +39,16 @@ pub fn watch_between_steps(trigger: ShutdownTrigger) -> anyhow::Result<()> {
     )
 }
 
+/// Starts a graceful shutdown at the end of standard input, which tells a child that its parent is stopping or gone.
+/// That does not count as a signal, because a supervisor may also signal both processes.
+pub fn watch_stdin(trigger: Arc<ShutdownTrigger>) {
+    std::thread::spawn(move || {
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        tracing::info!("draining, because the parent process is stopping or has ended");
+        trigger.request();
+    });
+}
+
 fn watch_with(
     trigger: Arc<ShutdownTrigger>,
     first: &'static str,
@@ -46,11 +56,7 @@ fn watch_with(
 ) -> anyhow::Result<()> {
     let mut signals = StopSignals::listen()?;
     if std::env::var_os(STOP_WITH_STDIN).is_some() {
-        let trigger = Arc::clone(&trigger);
-        std::thread::spawn(move || {
-            let _ = io::copy(&mut io::stdin(), &mut io::sink());
-            trigger.request();
-        });
+        watch_stdin(Arc::clone(&trigger));
     }
 
     tokio::spawn(async move {

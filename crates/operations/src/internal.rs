@@ -16,7 +16,9 @@ pub use crate::dead::times::LetterTimes;
 pub use crate::dead_topic::DeadTopic;
 pub use crate::doctor::by_outbox::{Shown, findings_by_outbox, select_findings};
 pub use crate::idle::IdleCheck;
-pub use crate::output::config_flag::{set_config_flag, with_config_flag};
+pub use crate::output::config_flag::{
+    set_config_flag, set_user_command, with_config_flag, with_user_command, with_user_command_in_json,
+};
 pub use crate::output::wrap::wrap;
 pub use crate::pause::places::StoredPauses;
 use crate::places::QueryError;
@@ -32,7 +34,9 @@ pub use crate::reconcile::continuous::problem::{VerificationProblem, Verificatio
 pub use crate::reconcile::continuous::report::{VerificationReport, VerificationResult};
 pub use crate::reconcile::outcome::{Unverified, is_overdue};
 pub use crate::reconcile::repair::review::{Hold, Risk, review_repairs};
-pub use crate::relayed_tables::{RelayRecorder, RelayedTable, qualify_tables};
+pub use crate::relayed_tables::{
+    OutboxUser, RelayRecorder, RelayedTable, describe_targets, qualify_tables, reserve_outbox, sole_inbox,
+};
 pub use crate::schema_layout::{GUIDES_SCHEMA, unmoved_tables_note, unread_outbox_findings};
 pub use crate::status::{OutboxesStatus, ServiceStatus, Status};
 pub use crate::trace::readable::make_readable;

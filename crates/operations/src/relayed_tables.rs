@@ -2,11 +2,13 @@
 //!
 //! A relay publishes every row of its table, so two services must not share one. `consign init` reads the record to
 //! recognize the table of another service. The relay that started last decides what it says, and running relays are
-//! never compared with it, because their routes differ during a deployment.
+//! never compared with it, because their routes differ during a deployment. Only the `worker` of a client package
+//! refuses a table whose record names someone else.
 //!
 //! The record is an entry of `consign_process`, so it covers only the outboxes in the database of `[store]`.
 
 mod entry;
+mod worker;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,6 +24,7 @@ use consign_store::mapping::Identifier;
 use serde::{Deserialize, Serialize};
 
 use entry::Entry;
+pub use worker::{OutboxUser, reserve_outbox};
 
 /// One table, and where its events go. Stored as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +35,8 @@ pub struct RelayedTable {
     pub targets: BTreeSet<RouteTarget>,
     /// The consumers that get direct pushes from the table.
     pub push_consumers: BTreeSet<String>,
+    /// The consumer that gets all events of the table, if there is one. See [`sole_inbox`].
+    pub inbox: Option<String>,
     /// Whether the relay uses the same copy of consign's tables as the reader of the record.
     #[serde(skip)]
     pub shares_tables: bool,
@@ -56,10 +61,43 @@ impl RelayedTable {
             table: table.to_string(),
             targets: route_targets(config, outbox),
             push_consumers: config.direct_consumers().map(|(name, _)| name.to_owned()).collect(),
+            inbox: sole_inbox(config).map(str::to_owned),
             shares_tables: false,
         };
         Ok(home_outboxes(config).zip(tables).map(describe).collect())
     }
+
+    /// Names the worker of `inbox` in place of its URL.
+    #[must_use]
+    pub fn into_worker(self, inbox: &str) -> Self {
+        Self { targets: [RouteTarget::Worker { inbox: inbox.into() }].into(), ..self }
+    }
+
+    pub fn has_worker(&self) -> bool {
+        self.targets.iter().any(|target| matches!(target, RouteTarget::Worker { .. }))
+    }
+
+    /// Returns whether both send all events to the same inbox, at whatever URL.
+    pub fn has_same_inbox(&self, other: &Self) -> bool {
+        let is_understood = |record: &Self| !record.targets.contains(&RouteTarget::Unknown);
+        self.inbox.is_some() && self.inbox == other.inbox && is_understood(self) && is_understood(other)
+    }
+}
+
+/// Returns the name of the config's direct push consumer, if the outboxes deliver to nothing else.
+pub fn sole_inbox(config: &Config) -> Option<&str> {
+    let (name, destination) = config.direct_consumers().next()?;
+    let takes_all = config.routes.rules().iter().all(|rule| rule.destination == *destination);
+    (takes_all && config.push_outbox().is_none()).then_some(name)
+}
+
+pub fn describe_targets(targets: &BTreeSet<RouteTarget>) -> String {
+    const SHOWN_MAX: usize = 3;
+    let mut texts: Vec<String> = targets.iter().take(SHOWN_MAX).map(ToString::to_string).collect();
+    if targets.len() > SHOWN_MAX {
+        texts.push(format!("{} more", targets.len() - SHOWN_MAX));
+    }
+    texts.join(" and ")
 }
 
 /// Writes the record and the announcement of one relay process.
@@ -68,14 +106,19 @@ pub struct RelayRecorder {
     home: Database,
     /// A random id.
     process: String,
-    /// What this process has recorded last.
-    recorded: Vec<RelayedTable>,
+    /// What this process has recorded last. `None` for a worker, whose record [`reserve_outbox`] has written.
+    recorded: Option<Vec<RelayedTable>>,
     has_announced: bool,
 }
 
 impl RelayRecorder {
     pub const fn new(home: Database, process: String) -> Self {
-        Self { home, process, recorded: Vec::new(), has_announced: false }
+        Self { home, process, recorded: Some(Vec::new()), has_announced: false }
+    }
+
+    /// Returns a recorder that only announces.
+    pub const fn of_worker(home: Database, process: String) -> Self {
+        Self { home, process, recorded: None, has_announced: false }
     }
 
     /// Records the config's destinations if they are new for this process, and announces for `duration` that a relay
@@ -89,9 +132,9 @@ impl RelayRecorder {
         // A config without routes only relays rows that name their destination, and owns no table.
         let mut tables = RelayedTable::of_config(config, &self.home).await?;
         tables.retain(|table| !table.targets.is_empty());
-        if tables != self.recorded {
+        if self.recorded.as_ref().is_some_and(|recorded| *recorded != tables) {
             self.record(&tables).await?;
-            self.recorded = tables;
+            self.recorded = Some(tables);
         }
 
         let outboxes = qualify_tables(&self.home, &outboxes).await?;
@@ -120,8 +163,24 @@ impl RelayRecorder {
 
             // `replace` returns false if another process has changed the entry since it was read.
             if after == before || stored.replace(&self.home, &after.to_text(), None).await? {
+                warn_of_displaced_workers(&before, tables);
                 return Ok(());
             }
+        }
+    }
+}
+
+fn warn_of_displaced_workers(before: &Entry, tables: &[RelayedTable]) {
+    for table in tables {
+        if let Some(old) =
+            before.get(&table.table).filter(|old| old.has_worker() && !old.has_same_inbox(table))
+        {
+            tracing::warn!(
+                outbox = table.table,
+                "this relay now takes the events that went to {}, which will refuse to start; if that worker is \
+                 still needed, stop this relay, give it another outbox, and start the worker once with take_over",
+                describe_targets(&old.targets)
+            );
         }
     }
 }

@@ -9,6 +9,7 @@
 //! - `relays` runs a relay for each outbox, and `shared_tasks` the tasks that serve several of them.
 //! - `transactions` answers RocketMQ's transaction checks.
 //! - `until_idle` repeats [`run_parts`] until no work is left.
+//! - `worker` has what differs if a client package has started the process.
 
 mod changes;
 mod opening;
@@ -17,6 +18,7 @@ mod relays;
 mod shared_tasks;
 mod transactions;
 mod until_idle;
+mod worker;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,6 +51,7 @@ use consign_operations::output::Exit;
 use opening::OpenedStores;
 use relay_record::RelayRecord;
 use relays::Relays;
+use worker::Worker;
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -73,6 +76,19 @@ pub struct RunArguments {
     /// How long --until-idle waits, such as 30s or 10m.
     #[arg(long, value_name = "AGE", default_value = "30s", value_parser = age::parse, requires = "until_idle")]
     timeout: Duration,
+    /// Internal to the client packages: reserve the outbox for the config's only consumer, and stop at the end of
+    /// standard input.
+    #[arg(long, hide = true)]
+    worker: bool,
+    /// Internal to the client packages: reserve the outbox even if another inbox or relay has used it.
+    #[arg(long, hide = true, requires = "worker")]
+    take_over: bool,
+}
+
+impl RunArguments {
+    pub fn default_log_filter(&self) -> Option<&'static str> {
+        self.worker.then_some(worker::LOG_FILTER)
+    }
 }
 
 /// Which parts run in this process.
@@ -107,25 +123,37 @@ impl ProcessRole {
 }
 
 /// Runs the relay and the consumers.
-pub async fn run_both(RunArguments { common, until_idle, timeout }: RunArguments) -> anyhow::Result<Exit> {
-    if !until_idle {
-        return run(common, ProcessRole::Both).await;
+pub async fn run_both(arguments: RunArguments) -> anyhow::Result<Exit> {
+    let RunArguments { common, until_idle, timeout, worker, take_over } = arguments;
+    let config = load(&common, ProcessRole::Both)?;
+    let worker = worker.then(|| Worker::new(&config, take_over)).transpose()?;
+    let controls = Controls::watch(common, &config, worker)?;
+    if until_idle {
+        Box::pin(until_idle::run(&config, controls, timeout)).await
+    } else {
+        run_until_shutdown(&config, ProcessRole::Both, controls).await
     }
-    let (config, controls) = load(common, ProcessRole::Both)?;
-    Box::pin(until_idle::run(&config, controls, timeout)).await
 }
 
 /// Runs the parts of `role` until a signal arrives.
 pub async fn run(arguments: Arguments, role: ProcessRole) -> anyhow::Result<Exit> {
-    let (config, controls) = load(arguments, role)?;
-    let dashboard = Arc::new(Dashboard::new(&config, role.part(&config), controls.shutdown.clone()));
-    let mut monitoring = JoinSet::new();
-    dashboard.listen(&mut monitoring).await?;
-    Box::pin(run_parts(&config, role, controls, &dashboard, monitoring, async |_| {})).await
+    let config = load(&arguments, role)?;
+    run_until_shutdown(&config, role, Controls::watch(arguments, &config, None)?).await
 }
 
-/// Loads and checks the config, and starts to watch for signals.
-fn load(arguments: Arguments, role: ProcessRole) -> anyhow::Result<(Arc<Config>, Controls)> {
+async fn run_until_shutdown(
+    config: &Arc<Config>,
+    role: ProcessRole,
+    controls: Controls,
+) -> anyhow::Result<Exit> {
+    let dashboard = Arc::new(Dashboard::new(config, role.part(config), controls.shutdown.clone()));
+    let mut monitoring = JoinSet::new();
+    dashboard.listen(&mut monitoring).await?;
+    Box::pin(run_parts(config, role, controls, &dashboard, monitoring, async |_| {})).await
+}
+
+/// Loads and checks the config.
+fn load(arguments: &Arguments, role: ProcessRole) -> anyhow::Result<Arc<Config>> {
     let config = Arc::new(arguments.config.load()?);
     check_role(&config, role)?;
     // DATABASE_URL alone makes a valid config, also in the wrong directory.
@@ -135,12 +163,7 @@ fn load(arguments: Arguments, role: ProcessRole) -> anyhow::Result<(Arc<Config>,
          directory, pass --config FILE, or run `consign init`"
     );
     log_findings(&config.findings);
-    let (trigger, shutdown) = shutdown();
-    let trigger = Arc::new(trigger);
-    signals::watch(Arc::clone(&trigger))?;
-    signals::watch_terminal(trigger)?;
-    let reloads = crate::reload::reload_on_request(arguments.config, &config)?;
-    Ok((config, Controls { shutdown, reloads }))
+    Ok(config)
 }
 
 /// Starts the monitoring, opens the databases and brokers, and runs the parts of `role` until the shutdown.
@@ -160,7 +183,7 @@ async fn run_parts(
 
     let clock = ProcessClock::start();
     // Health checks already answer while this waits for the database. `None` means that a signal came first.
-    let opening = opening::open(config, role, controls.shutdown.clone(), dashboard);
+    let opening = opening::open(config, role, &controls, dashboard);
     let Some(opened) = Box::pin(opening).await? else {
         return Ok(Exit::Fine);
     };
@@ -189,8 +212,7 @@ async fn run_parts(
         record_baselines(config, &store).await;
     }
 
-    let relay_record =
-        has_relays.then(|| RelayRecord::start(config, store.home.clone(), controls.reloads.clone()));
+    let relay_record = has_relays.then(|| RelayRecord::start(config, store.home.clone(), &controls));
     Box::pin(changes::watch(config, &store, role, &controls, &mut monitoring)).await?;
     monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.reloads.clone()));
     if !has_relays {
@@ -319,6 +341,25 @@ fn log_findings(findings: &[Finding]) {
 struct Controls {
     shutdown: Shutdown,
     reloads: Reloads,
+    /// `None` unless a client package has started the process.
+    worker: Option<Worker>,
+}
+
+impl Controls {
+    /// Starts to watch for signals and reloads.
+    fn watch(arguments: Arguments, config: &Config, worker: Option<Worker>) -> anyhow::Result<Self> {
+        let (trigger, shutdown) = shutdown();
+        let trigger = Arc::new(trigger);
+        signals::watch(Arc::clone(&trigger))?;
+        if worker.is_some() {
+            signals::watch_stdin(trigger);
+        } else {
+            signals::watch_terminal(trigger)?;
+        }
+
+        let reloads = crate::reload::reload_on_request(arguments.config, config)?;
+        Ok(Self { shutdown, reloads, worker })
+    }
 }
 
 /// Runs one relay per outbox and every configured consumer, and waits for all of them.
@@ -326,7 +367,7 @@ async fn serve(
     config: &Arc<Config>,
     OpenedStores { store, outbox, inbox }: OpenedStores,
     broker: &Broker,
-    Controls { shutdown, reloads }: Controls,
+    Controls { shutdown, reloads, worker }: Controls,
     dashboard: &Arc<Dashboard>,
     clock: ProcessClock,
 ) -> anyhow::Result<Exit> {
@@ -355,7 +396,11 @@ async fn serve(
     };
     let starting = async {
         let service = running::start_service(spec, shutdown.clone()).await?;
-        tracing::info!(relays = relay_count, consumers, "running");
+        if let Some(Worker { inbox, .. }) = &worker {
+            tracing::info!(inbox, "running");
+        } else {
+            tracing::info!(relays = relay_count, consumers, "running");
+        }
         dashboard.health.report(Health::PROCESS, None);
         Ok(service)
     };

@@ -1,7 +1,7 @@
 //! End-to-end tests that run the `consign` binary against real databases and brokers.
 //!
 //! - Relay: `rows`, `routing`, `ordered`, `exclusive`, `append_only`, `source_table`, `source_relays`,
-//!   `many_relays`, `shards`, `tenants`, `shards_bench`, `deployment`, `reloading`, `history`
+//!   `many_relays`, `shards`, `tenants`, `shards_bench`, `deployment`, `reloading`, `history`, `worker`
 //! - Consumer: `consumer`, `consumer_options`, `shared_queue`, `statement_checks`
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
 //!   `signals`, `slow_servers`, `frozen_leader`, `connections`
@@ -85,3 +85,4 @@ mod unread_outbox;
 mod upgrade;
 mod version;
 mod web;
+mod worker;

@@ -32,6 +32,10 @@ pub enum RouteTarget {
         server: String,
         path_digest: u64,
     },
+    /// The worker of a client package, whose URL changes with each start.
+    Worker {
+        inbox: String,
+    },
     /// A kind that a later version has stored.
     #[serde(other)]
     Unknown,
@@ -57,6 +61,7 @@ impl fmt::Display for RouteTarget {
             }
             Self::Queue { server, name } => write!(formatter, "the queue {name:?} at {server}"),
             Self::Endpoint { server, .. } => write!(formatter, "an endpoint at {server}"),
+            Self::Worker { inbox } => write!(formatter, "the worker of the inbox {inbox:?}"),
             Self::Unknown => formatter.write_str("a destination that this version of consign does not know"),
         }
     }

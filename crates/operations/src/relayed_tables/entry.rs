@@ -38,6 +38,10 @@ impl Entry {
         })
     }
 
+    pub(super) fn get(&self, table: &str) -> Option<RelayedTable> {
+        self.tables().find(|known| known.table == table)
+    }
+
     /// Adds or replaces the record of one table.
     pub(super) fn set(&mut self, table: &RelayedTable) {
         let stored = serde_json::to_value(table).and_then(serde_json::from_value);

@@ -6,7 +6,8 @@
 //!
 //! 1. The replaced config has named the table: it is this service's own.
 //! 2. There is no record: a note says so if a relay has used the table.
-//! 3. The new config sends events only where the record says: this is probably the same `init` again.
+//! 3. The new config sends events only where the record says, or to the inbox of the recorded worker: this is
+//!    probably the same service.
 //! 4. The user has named the table with `--table`: a note gives the recorded destinations.
 //! 5. Otherwise the user must confirm, or gets the command for a separate table.
 
@@ -16,7 +17,7 @@ use anyhow::{Context, bail};
 use consign_config::internal::RouteTarget;
 use consign_config::{Config, parts};
 use consign_core::ports::StoreError;
-use consign_operations::internal::{RelayedTable, qualify_tables};
+use consign_operations::internal::{RelayedTable, describe_targets, qualify_tables};
 use consign_store::internal::{RelayActivity, is_missing, relay_activity};
 use consign_store::mapping::Identifier;
 use consign_store::{Database, Outbox};
@@ -67,17 +68,20 @@ async fn compare(
     }
 
     let of_table = records.iter().filter(|record| record.table == new.table);
-    let recorded: BTreeSet<RouteTarget> = of_table.flat_map(|record| record.targets.clone()).collect();
+    let recorded: BTreeSet<RouteTarget> =
+        of_table.clone().flat_map(|record| record.targets.clone()).collect();
     if recorded.is_empty() {
         if has_had_relay(outbox).await? {
             draft.notes.push(format!("a relay has already used {table}. {SEPARATE_TABLE}."));
         }
         return Ok(());
     }
-    if new.targets.is_subset(&recorded) {
+    let replaces_worker =
+        of_table.into_iter().all(|record| record.has_worker() && record.has_same_inbox(&new));
+    if new.targets.is_subset(&recorded) || replaces_worker {
         draft.notes.push(format!(
             "a relay already sends the events of {table} to {}. {SEPARATE_TABLE}, and another --name.",
-            describe(&recorded)
+            describe_targets(&recorded)
         ));
         return Ok(());
     }
@@ -137,19 +141,10 @@ fn describe_conflict(
     recorded: &BTreeSet<RouteTarget>,
     new: &BTreeSet<RouteTarget>,
 ) -> String {
-    let [before, mut after] = [recorded, new].map(describe);
+    let [before, mut after] = [recorded, new].map(describe_targets);
     // The description of an HTTP endpoint omits its path.
     if after == before {
         after = "another URL on that server".into();
     }
     format!("a relay sends the events of {table} to {before}, but this config would send them to {after}.")
-}
-
-fn describe(targets: &BTreeSet<RouteTarget>) -> String {
-    const SHOWN_MAX: usize = 3;
-    let mut texts: Vec<String> = targets.iter().take(SHOWN_MAX).map(ToString::to_string).collect();
-    if targets.len() > SHOWN_MAX {
-        texts.push(format!("{} more", targets.len() - SHOWN_MAX));
-    }
-    texts.join(" and ")
 }

@@ -2,11 +2,11 @@
 
 use consign::opening::{is_unavailable, retry_while_unavailable};
 use consign::partitions::RelayOutbox;
-use consign::shutdown::Shutdown;
 use consign_broker::internal::is_broker_outage;
 use consign_store::Inbox;
 
-use super::ProcessRole;
+use super::worker::{self, Worker};
+use super::{Controls, ProcessRole};
 use consign_config::Config;
 use consign_config::internal::{first_usable_outbox, has_shards, set_up_databases, set_up_topology};
 use consign_config::parts::{self, Reach, Store};
@@ -20,14 +20,15 @@ pub struct OpenedStores {
 }
 
 /// Opens the store, runs the configured setup and inspects the tables. Waits while a server that it needs is
-/// unavailable, and returns `None` if `stop` fires first. Fails on permanent errors, such as an incompatible
-/// table. Of several outboxes, one must be usable.
+/// unavailable, and returns `None` if the shutdown begins first. Fails on permanent errors, such as an incompatible
+/// table. Of several outboxes, one must be usable. A worker also reserves its outbox.
 pub async fn open(
     config: &Config,
     role: ProcessRole,
-    stop: Shutdown,
+    controls: &Controls,
     dashboard: &Dashboard,
 ) -> anyhow::Result<Option<OpenedStores>> {
+    let stop = &controls.shutdown;
     let is_unavailable = |error: &anyhow::Error| {
         let is_unavailable = is_unavailable(&**error);
         if is_unavailable {
@@ -51,11 +52,24 @@ pub async fn open(
         }
     }
 
-    retry_while_unavailable("store", stop, is_unavailable, || prepare(config, role)).await
+    let worker = controls.worker.as_ref();
+    let opening =
+        retry_while_unavailable("store", stop.clone(), is_unavailable, || prepare(config, role, worker));
+    let Some(opened) = Box::pin(opening).await? else { return Ok(None) };
+    let Some(worker) = worker else { return Ok(Some(opened)) };
+
+    let reserve = || worker.reserve_outbox(config, &opened.store);
+    let reserved =
+        Box::pin(retry_while_unavailable("store", stop.clone(), worker::is_transient, reserve)).await;
+    Ok(reserved.map_err(worker::with_table_advice)?.map(|()| opened))
 }
 
 /// Makes one attempt to connect and to check the tables.
-async fn prepare(config: &Config, role: ProcessRole) -> anyhow::Result<OpenedStores> {
+async fn prepare(
+    config: &Config,
+    role: ProcessRole,
+    worker: Option<&Worker>,
+) -> anyhow::Result<OpenedStores> {
     // A relay for several outboxes can start with any one database. Consumers need the one in `[store]`.
     let only_relays = !(role.consumes() && config.consumes()) && config.transaction.is_none();
     let must_reach = if only_relays && (config.outboxes.len() > 1 || has_shards(config)) {
@@ -70,8 +84,10 @@ async fn prepare(config: &Config, role: ProcessRole) -> anyhow::Result<OpenedSto
     let needs_outbox = role == ProcessRole::Relay || config.produces() || !has_one_outbox;
     let mut outbox = None;
     if role.relays() {
+        let usable = first_usable_outbox(&store, config).await;
+        let usable = if worker.is_some() { usable.map_err(worker::with_table_advice) } else { usable };
         // Unless `needs_outbox` is set, a missing table gives `None` instead of an error.
-        outbox = parts::of_half(needs_outbox, first_usable_outbox(&store, config).await.map(Some))?;
+        outbox = parts::of_half(needs_outbox, usable.map(Some))?;
     }
     if role.consumes() {
         store.check_pushes(config).await?;

@@ -1,7 +1,7 @@
 //! Records where this process sends the events of its outboxes, and announces that it is reading them.
 //!
 //! `consign init` reads the record, and `status` the announcement. The relays depend on neither, so a failure is only
-//! logged.
+//! logged. A worker only announces here, because it has written its record before it started.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::Controls;
 use crate::reload::Reloads;
 
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
@@ -29,11 +30,16 @@ pub(super) struct RelayRecord {
 }
 
 impl RelayRecord {
-    pub(super) fn start(config: &Arc<Config>, home: Database, reloads: Reloads) -> Self {
+    pub(super) fn start(config: &Arc<Config>, home: Database, controls: &Controls) -> Self {
         let process = format!("{:032x}", u128::from_le_bytes(SystemDraw.bits()));
+        let recorder = match controls.worker {
+            Some(_) => RelayRecorder::of_worker(home, process),
+            None => RelayRecorder::new(home, process),
+        };
+
         let (stop, stopped) = oneshot::channel();
         let mut task = JoinSet::new();
-        task.spawn(keep_current(RelayRecorder::new(home, process), Arc::clone(config), reloads, stopped));
+        task.spawn(keep_current(recorder, Arc::clone(config), controls.reloads.clone(), stopped));
         Self { stop, task }
     }
 

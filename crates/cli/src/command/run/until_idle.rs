@@ -29,7 +29,7 @@ const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
 type SharedCheck = Mutex<Option<IdleCheck>>;
 
 pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Duration) -> anyhow::Result<Exit> {
-    let Controls { shutdown: mut signal, reloads } = controls;
+    let Controls { shutdown: mut signal, reloads, worker } = controls;
     let deadline = Instant::now() + timeout;
     let mut check = SharedCheck::default();
     let mut dead_lettered = BTreeMap::new();
@@ -47,7 +47,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
             }
         };
 
-        let controls = Controls { shutdown, reloads: reloads.clone() };
+        let controls = Controls { shutdown, reloads: reloads.clone(), worker: worker.clone() };
         let mut deliveries_at_stop = None;
         let stopping = async {
             tokio::select! {

@@ -1,0 +1,67 @@
+//! Reserves an outbox for the inbox of a worker, which pushes every row of the table to that inbox.
+
+use std::collections::BTreeSet;
+
+use consign_config::internal::RouteTarget;
+use consign_core::ports::StoreError;
+use consign_store::Outbox;
+use consign_store::internal::{EntrySubject, RelayActivity, VersionedEntry, relay_activity};
+
+use super::RelayedTable;
+use super::entry::{Entry, unknown_record};
+
+/// Who uses an outbox that a worker wants.
+#[derive(Debug)]
+pub enum OutboxUser {
+    /// The record names these destinations.
+    Recorded(BTreeSet<RouteTarget>),
+    /// A relay runs that has left no record: one without routes, of the Rust library, or of an earlier release.
+    Unrecorded,
+}
+
+/// Stores `own`, the record of a worker, unless the outbox has another user. Returns that user. With `take_over`, it
+/// stores the record in any case.
+///
+/// Of two inboxes that start together, only one can replace the entry that both have read. The other reads it again.
+pub async fn reserve_outbox(
+    outbox: &Outbox,
+    own: &RelayedTable,
+    take_over: bool,
+) -> Result<Option<OutboxUser>, StoreError> {
+    let home = outbox.database();
+    loop {
+        let stored = VersionedEntry::read(home, EntrySubject::Destinations).await?;
+        let before = Entry::parse(stored.text.as_deref());
+        let recorded = before.as_ref().map_or_else(|| Some(unknown_record()), |it| it.get(&own.table));
+
+        let user = match recorded {
+            Some(record) => (!record.has_same_inbox(own)).then_some(OutboxUser::Recorded(record.targets)),
+            None => find_user_elsewhere(outbox, own).await?,
+        };
+        if user.is_some() && !take_over {
+            // The user that was found may be a worker of this inbox that has started since the read.
+            if VersionedEntry::read(home, EntrySubject::Destinations).await?.text == stored.text {
+                return Ok(user);
+            }
+            continue;
+        }
+
+        let mut after = before.clone().unwrap_or_default();
+        after.set(own);
+        if before.as_ref() == Some(&after) || stored.replace(home, &after.to_text(), None).await? {
+            return Ok(user);
+        }
+    }
+}
+
+/// Looks at the records in other schemas, and then for a running relay. A relay that has stopped and left no record
+/// does not count, because it may have served this inbox.
+async fn find_user_elsewhere(outbox: &Outbox, own: &RelayedTable) -> Result<Option<OutboxUser>, StoreError> {
+    let mut records = RelayedTable::read_all(outbox.database()).await?;
+    records.retain(|record| record.table == own.table);
+    if !records.is_empty() {
+        let other = records.into_iter().find(|record| !record.has_same_inbox(own));
+        return Ok(other.map(|record| OutboxUser::Recorded(record.targets)));
+    }
+    Ok((relay_activity(outbox).await? == RelayActivity::Running).then_some(OutboxUser::Unrecorded))
+}
