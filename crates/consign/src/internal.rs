@@ -9,6 +9,7 @@ use crate::metrics::Registry;
 use crate::metrics::consumed::MeasuredConsumer;
 pub use crate::problems::stalls::Stalls;
 pub use crate::retention::markers::purge_markers;
+pub use crate::retention::reported::ReportedPurge;
 #[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
 pub use crate::service::assembly::relay::{join_group, mark_as_shard};
 

@@ -9,8 +9,11 @@ use consign_core::ports::StoreError;
 use consign_store::retention::{PurgeStep, SentPosition, StepSize};
 
 use crate::shutdown::Shutdown;
+use failures::PurgeFailures;
 
+mod failures;
 pub(crate) mod markers;
+pub(crate) mod reported;
 
 pub use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
@@ -52,9 +55,20 @@ enum RowKind {
 
 /// Purges expired rows every minute, and stops after the current batch on shutdown. Errors are logged under
 /// the name `outbox`, and the next pass retries.
-pub async fn purge<S: Retention>(outbox: &str, store: &S, periods: RetentionPeriods, mut shutdown: Shutdown) {
+pub async fn purge<S: Retention>(outbox: &str, store: &S, periods: RetentionPeriods, shutdown: Shutdown) {
+    repeat_passes(outbox, store, periods, &PurgeFailures::default(), shutdown).await;
+}
+
+async fn repeat_passes<S: Retention>(
+    outbox: &str,
+    store: &S,
+    periods: RetentionPeriods,
+    failures: &PurgeFailures,
+    mut shutdown: Shutdown,
+) {
     let kinds = [(RowKind::Sent, periods.sent), (RowKind::Attempts, periods.attempts)];
     loop {
+        let mut first_error = None;
         for (matter, period) in kinds {
             let Some(period) = period else { continue };
             match purge_pass(store, matter, period, &mut shutdown).await {
@@ -64,9 +78,12 @@ pub async fn purge<S: Retention>(outbox: &str, store: &S, periods: RetentionPeri
                 }
                 Err(error) => {
                     tracing::warn!(outbox, ?matter, %error, "purge failed; retrying in a minute");
+                    first_error.get_or_insert(error);
                 }
             }
         }
+        failures.record(first_error.as_ref());
+
         if shutdown_within(&mut shutdown, PURGE_EVERY).await {
             return;
         }

@@ -28,10 +28,14 @@ pub enum ProblemKind {
     PendingDiffers,
     /// Another program marks rows of a source table while a relay publishes them.
     MarkedByOthers,
+    /// A relay's purge of sent events or publish attempts keeps failing.
+    OutboxPurgeFails,
+    /// The background purge of the marker table keeps failing.
+    MarkerPurgeFails,
 }
 
 impl ProblemKind {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 12] = [
         Self::CannotRead,
         Self::PositionAsKey,
         Self::RejectedRows,
@@ -42,6 +46,8 @@ impl ProblemKind {
         Self::StalledRelay,
         Self::PendingDiffers,
         Self::MarkedByOthers,
+        Self::OutboxPurgeFails,
+        Self::MarkerPurgeFails,
     ];
 
     /// Returns the code of the finding. It is also stored in tables, so do not change it.
@@ -57,10 +63,12 @@ impl ProblemKind {
             Self::StalledRelay => "relay-stalled",
             Self::PendingDiffers => "source-pending-differs",
             Self::MarkedByOthers => "source-marked-by-others",
+            Self::OutboxPurgeFails => "outbox-purge-failing",
+            Self::MarkerPurgeFails => "marker-purge-failing",
         }
     }
 
-    /// Returns whether the subject is an outbox table, and not a consumer or a destination.
+    /// Returns whether the subject is an outbox table, and not a consumer, a destination or the marker table.
     pub const fn is_of_outbox(self) -> bool {
         matches!(
             self,
@@ -70,6 +78,7 @@ impl ProblemKind {
                 | Self::StalledRelay
                 | Self::PendingDiffers
                 | Self::MarkedByOthers
+                | Self::OutboxPurgeFails
         )
     }
 
@@ -85,7 +94,7 @@ impl ProblemKind {
 pub struct Problem {
     /// Decides the code and the advice of the finding.
     pub kind: ProblemKind,
-    /// The name of the consumer, the outbox table or the destination.
+    /// The name of the consumer, the table or the destination.
     pub subject: String,
     /// The client's error, an example, or the statement that fixes the problem.
     pub detail: String,
@@ -174,6 +183,13 @@ impl Problem {
                 ),
                 "stop the old poller; if the application publishes its rows itself, set or raise min_age_seconds in \
                  [outbox.source], and check store.time_zone; if a consumer writes the status, list its values in `ignored`",
+            ),
+            ProblemKind::OutboxPurgeFails | ProblemKind::MarkerPurgeFails => Finding::warning(
+                kind.code(),
+                subject,
+                format!("the background purge keeps failing, so expired rows accumulate: {detail}"),
+                "fix the cause that the error names, such as a privilege, a foreign key or a trigger; the purge tries \
+                 again by itself",
             ),
             ProblemKind::RejectedRows => Finding::error(
                 kind.code(),

@@ -201,6 +201,8 @@ impl Store {
                             || problem.subject == shard_subject(table.as_str(), &outbox.name)
                     })
                 })
+            } else if problem.kind == ProblemKind::MarkerPurgeFails {
+                problem.subject == config.inbox.table
             } else if problem.kind == ProblemKind::UnboundQueue {
                 config.destinations.keys().any(|name| name.as_str() == problem.subject)
             } else {

@@ -6,13 +6,16 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use consign_core::ports::StoreError;
+use consign_core::problem::{Problem, ProblemKind};
 use consign_store::internal::{check_clocks, purge_markers_with_pauses, purge_scope_digest};
 use consign_store::record::PurgeMarkers;
 use consign_store::{Database, Inbox};
 use tokio::time::sleep;
 
+use super::failures::PurgeFailures;
 use super::{STEP_ROWS_MAX, pause_after};
-use crate::problems::new_reporter;
+use crate::problems::{self, new_reporter};
+use crate::shutdown::shutdown;
 
 /// The pause between two passes, and the duration of the lease that keeps other processes from starting one.
 const INTERVAL: Duration = Duration::from_hours(1);
@@ -20,8 +23,28 @@ const INTERVAL: Duration = Duration::from_hours(1);
 const LEASE_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Deletes the markers in `table` that are older than `retention`, once an hour. Processes take turns through a
-/// lease in the table `consign_process` of `home`. The future can be dropped at any time.
+/// lease in the table `consign_process` of `home`, which also stores a lasting failure as a problem. The future can be
+/// dropped at any time, and that problem then expires.
 pub async fn purge_markers(inbox: &Inbox, home: &Database, table: &str, retention: Duration) -> Infallible {
+    let failures = PurgeFailures::default();
+    let problem = |error| Problem::new(ProblemKind::MarkerPurgeFails, table, error);
+    let current = || Vec::from_iter(failures.lasting_error().map(problem));
+    let write = |reporter: String, problem, duration| async move {
+        home.report_problem(&reporter, &problem, duration).await
+    };
+
+    let (_trigger, never_stops) = shutdown();
+    let passes = Box::pin(repeat_passes(inbox, home, table, retention, &failures));
+    tokio::join!(passes, problems::report(current, write, never_stops)).0
+}
+
+async fn repeat_passes(
+    inbox: &Inbox,
+    home: &Database,
+    table: &str,
+    retention: Duration,
+    failures: &PurgeFailures,
+) -> Infallible {
     // Services that purge different consumers of one table must not wait for each other's lease.
     let scope = purge_scope_digest(inbox).map(|digest| format!(" {digest}")).unwrap_or_default();
     let subject = format!("purge {table}{scope}");
@@ -34,12 +57,14 @@ pub async fn purge_markers(inbox: &Inbox, home: &Database, table: &str, retentio
         // would block the processes that can. If the database's clock is ahead, the lease would expire far too
         // late.
         if let Err(error) = check_clocks(home).await {
+            failures.record(Some(&error));
             wait_after_failure(table, &error).await;
             continue;
         }
 
         // The lease only saves work, so the pass also runs if the lease cannot be stored.
         if take_lease().await == Ok(false) {
+            failures.record(None);
             sleep(LEASE_INTERVAL).await;
             continue;
         }
@@ -55,6 +80,7 @@ pub async fn purge_markers(inbox: &Inbox, home: &Database, table: &str, retentio
             never = renewing => never,
         };
 
+        failures.record(purged.as_ref().err());
         match purged {
             Ok(report) => {
                 tracing::info!(

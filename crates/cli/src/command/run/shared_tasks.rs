@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use consign::internal::{LedOutbox, share_leaderships};
+use consign::internal::{LedOutbox, ReportedPurge, share_leaderships};
 use consign::partitions::RelayOutbox;
-use consign::retention::{RetentionPeriods, purge};
+use consign::retention::RetentionPeriods;
 use consign::service::StartError;
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::{self, Wakeup};
@@ -67,7 +67,7 @@ impl SharedTasks {
         let mut listeners = BTreeMap::new();
         for (database, outboxes) in databases {
             let relays: Vec<&RelayControl> = outboxes.iter().map(|outbox| &handles[&outbox.name]).collect();
-            shared.purge_attempts(config, outboxes[0], relays[0]);
+            shared.purge_attempts(config, store, outboxes[0], relays[0]);
             let key = login_key(outboxes[0].database.as_ref().unwrap_or(&config.store.database));
             let (_, wakeups) = listeners.entry(key).or_insert((database, Vec::new()));
             if polls_together {
@@ -103,12 +103,21 @@ impl SharedTasks {
     }
 
     /// Spawns the purge of a database's attempt log. Its outboxes share that log, so any of them can be passed.
-    fn purge_attempts(&mut self, config: &Config, outbox: &OutboxConfig, handle: &RelayControl) {
-        let name = outbox.name.clone();
-        let table = handle.outbox.table().clone();
-        let periods = RetentionPeriods { sent: None, attempts: Some(config.attempts.retention) };
-        let stop = self.stop.clone();
-        self.tasks.spawn(async move { purge(&name, &table, periods, stop).await });
+    fn purge_attempts(
+        &mut self,
+        config: &Config,
+        store: &Store,
+        outbox: &OutboxConfig,
+        handle: &RelayControl,
+    ) {
+        let purge = ReportedPurge {
+            name: outbox.name.clone(),
+            table: handle.outbox.table().clone(),
+            periods: RetentionPeriods { sent: None, attempts: Some(config.attempts.retention) },
+            home: store.home.clone(),
+            is_shard: outbox.database.is_some(),
+        };
+        self.tasks.spawn(purge.run(self.stop.clone()));
     }
 
     /// Spawns a task that polls the outboxes of one database together, and wakes the relays that have work. Waking

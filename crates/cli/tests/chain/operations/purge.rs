@@ -5,9 +5,9 @@ use serde_json::Value;
 use super::on_both;
 use super::pushes::Handler;
 use crate::harness::child::{DEBUG_LOG, drain, run_and_interrupt};
-use crate::harness::command::{doctor_finding, run_command, run_json};
+use crate::harness::command::{doctor_finding, run_command, run_json, until_listed, until_no_problem};
 use crate::harness::events::numbers_table;
-use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 
 on_both! {
     markers_are_purged_only_beyond_the_horizon
@@ -22,6 +22,7 @@ super::on_sqlite! {
     markers_are_purged_in_the_background_only_on_request
     each_service_can_purge_only_its_own_markers
     doctor_reports_tables_that_only_grow
+    a_purge_that_keeps_failing_is_a_problem
     an_interrupted_purge_stops_between_batches_and_reports_progress
 }
 super::on_postgres! {
@@ -351,4 +352,33 @@ async fn an_outbox_without_retention_deletes_sent_rows(deployment: Deployment) {
         20
     );
     drain(everything).await;
+}
+
+async fn a_purge_that_keeps_failing_is_a_problem(deployment: Deployment) {
+    const OLD_ROWS: &str = "SELECT COUNT(*) + (SELECT COUNT(*) FROM outbox_event) FROM consumed_operation";
+    const CASES: [(&str, &str); 2] =
+        [("outbox_event", "outbox-purge-failing"), ("consumed_operation", "marker-purge-failing")];
+    old_sent_rows(&deployment, 3).await;
+    old_markers(&deployment, 3).await;
+    deployment.append_config(
+        "\n[[outbox]]\nretention_days = 7\n[inbox]\nretention_days = 30\nbackground_purge = true\n",
+    );
+    for (table, _) in CASES {
+        let action = format!("BEGIN SELECT RAISE(ABORT, 'keep {table}'); END");
+        deployment.run(&format!("CREATE TRIGGER keep_{table} BEFORE DELETE ON {table} {action}")).await;
+    }
+
+    let failing = Child::start("run", &deployment.config, &[]);
+
+    for (table, code) in CASES {
+        let problem = until_listed(&deployment.config, code).await;
+        assert_contains(problem["text"].as_str().unwrap(), &[&format!("keep {table}")]);
+        deployment.run(&format!("DROP TRIGGER keep_{table}")).await;
+    }
+    // A restart and the end of the leases spare the wait for the next passes.
+    drain(failing).await;
+    deployment.run("DELETE FROM consign_process").await;
+    let _purging = Child::start("run", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, OLD_ROWS, 0).await;
+    until_no_problem(&deployment.config).await;
 }

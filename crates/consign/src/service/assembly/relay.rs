@@ -35,7 +35,8 @@ use crate::problems::pending::SourceRelay;
 use crate::problems::stalls::{Stalls, WatchedOutbox};
 use crate::relay::RelayRuntime;
 use crate::reload::Reload;
-use crate::retention::{RetentionPeriods, purge};
+use crate::retention::RetentionPeriods;
+use crate::retention::reported::ReportedPurge;
 use crate::shutdown::Shutdown;
 use crate::wakeup::Wakeup;
 
@@ -153,8 +154,8 @@ impl<B: Backend> RelaySpec<B> {
         let table = self.outbox.table().clone();
         let attempts = self.options.retention.attempts.filter(|_| self.options.purges_attempts);
         let periods = RetentionPeriods { attempts, ..self.options.retention };
-        let purging = async move { purge(&name, &table, periods, shutdown).await };
-        service.spawn_support(TaskKind::Purge, purging.boxed());
+        let purge = ReportedPurge { name, table, periods, home: self.home.clone(), is_shard: self.is_shard };
+        service.spawn_support(TaskKind::Purge, purge.run(shutdown).boxed());
     }
 
     #[cfg(feature = "postgres")]

@@ -1,0 +1,44 @@
+//! The purge of an outbox, with its failures stored for `status` and `doctor`.
+
+use consign_core::problem::{Problem, ProblemKind};
+use consign_store::{Backend, Database, Outbox};
+
+use super::failures::PurgeFailures;
+use super::{RetentionPeriods, repeat_passes};
+use crate::group::shard_subject;
+use crate::problems;
+use crate::shutdown::Shutdown;
+
+/// Like [`purge`](super::purge), and reports a problem while the purge keeps failing.
+pub struct ReportedPurge<B: Backend> {
+    /// The name of the outbox.
+    pub name: String,
+    /// The outbox whose sent events and publish attempts are purged.
+    pub table: Outbox<B>,
+    /// How long those rows are kept.
+    pub periods: RetentionPeriods,
+    /// The database that stores the problem.
+    pub home: Database,
+    /// Whether the outbox is in another database than `home`.
+    pub is_shard: bool,
+}
+
+impl<B: Backend> ReportedPurge<B> {
+    /// Purges every minute until shutdown.
+    pub async fn run(self, shutdown: Shutdown) {
+        let Self { name, table, periods, home, is_shard } = &self;
+        let table_name = table.mapping().table().as_str();
+        let subject = if *is_shard { shard_subject(table_name, name) } else { table_name.to_owned() };
+
+        let failures = PurgeFailures::default();
+        let problem = |error| Problem::new(ProblemKind::OutboxPurgeFails, &subject, error);
+        let current = || Vec::from_iter(failures.lasting_error().map(problem));
+        let write = |reporter: String, problem, duration| async move {
+            home.report_problem(&reporter, &problem, duration).await
+        };
+        tokio::join!(
+            repeat_passes(name, table, *periods, &failures, shutdown.clone()),
+            problems::report(current, write, shutdown)
+        );
+    }
+}
