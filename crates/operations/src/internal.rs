@@ -15,6 +15,7 @@ pub use crate::dead::listing::{filtered_consumer, list_letters, named_dead_queue
 pub use crate::dead::times::LetterTimes;
 pub use crate::dead_topic::DeadTopic;
 pub use crate::doctor::by_outbox::{Shown, findings_by_outbox, select_findings};
+pub use crate::exclusive_order::exclusive_order_warning;
 pub use crate::idle::IdleCheck;
 pub use crate::output::config_flag::{
     set_config_flag, set_user_command, with_config_flag, with_user_command, with_user_command_in_json,

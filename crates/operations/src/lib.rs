@@ -10,6 +10,7 @@
 //!   `changes` notices a renamed consumer, a changed key, and a route that takes events from a queue.
 //!   `derived_ids` matches the records that have RocketMQ's message id.
 //! - Setup: `relayed_tables` records where each outbox's events go, and `schema_layout` finds an outbox that no relay reads.
+//!   `exclusive_order` finds an outbox whose order exclusive mode cannot keep.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, `when` parses
 //!   times, `readiness` defines the lines of `/readyz`, and [`output`] prints.
 
@@ -21,6 +22,7 @@ mod derived_ids;
 pub mod doctor;
 pub mod dry_run;
 pub mod effects;
+mod exclusive_order;
 pub mod external;
 pub mod horizon;
 mod idle;

@@ -7,12 +7,13 @@
 use std::io::{IsTerminal, stderr, stdin};
 
 use anyhow::{anyhow, ensure};
-use consign_config::internal::{MigrationPlan, load_for_databases, open_store_for_outboxes};
+use consign_config::internal::{MigrationPlan, for_each_outbox, load_for_databases, open_store_for_outboxes};
 use consign_config::{Config, ConfigArguments, parts};
 use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 use consign_operations::internal::{
-    StoredPauses, unfilled_marker_columns, unmoved_tables_note, unread_outbox_findings,
+    StoredPauses, exclusive_order_warning, unfilled_marker_columns, unmoved_tables_note,
+    unread_outbox_findings,
 };
 use consign_operations::output::{self, Exit, Progress};
 use consign_store::{Migration, Rebuilds};
@@ -113,7 +114,11 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     failures.extend(pauses.copy_to_new_databases().await);
 
     // Do not say that everything is in place if a problem remains.
-    let remaining = [unfilled, find_unread_outboxes(&config, &store).await].concat();
+    let mut remaining = [unfilled, find_unread_outboxes(&config, &store).await].concat();
+    let check_order = |outbox| exclusive_order_warning(&config, &store, outbox);
+    for (_, warning) in for_each_outbox(&config.outboxes, check_order).await {
+        remaining.extend(unless_reported(warning, &failures)?);
+    }
     if !statements.is_empty() || remaining.is_empty() && failures.is_empty() && !has_unmoved_tables {
         report(&statements);
     }

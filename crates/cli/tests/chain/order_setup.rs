@@ -1,7 +1,7 @@
 //! The recommended configs and tables keep the order of events, and a table that cannot keep it causes a warning.
 
 use crate::harness::child::drain;
-use crate::harness::command::{doctor_finding, set_up};
+use crate::harness::command::{doctor_finding, run_command, set_up};
 use crate::harness::events::numbers_table;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::manual::blocks;
@@ -32,6 +32,10 @@ pub async fn assert_published_in_order(deployment: &Deployment) {
 async fn assert_keeps_order(deployment: &Deployment) {
     set_up(&deployment.config);
     assert_eq!(doctor_finding(&deployment.config, CODE), None);
+    for command in ["migrate", "status"] {
+        let output = run_command(&[command], &deployment.config).unwrapped();
+        assert!(!output.mentions("keep the order"), "{}{}", output.stdout, output.stderr);
+    }
     let insert = format!(
         "{} INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
          SELECT CONCAT('e-', 99 - n), 1, 'Step', JSON_OBJECT('n', n), 'NEW', {{now}}, {{now}} FROM numbers ORDER BY n",
@@ -95,6 +99,11 @@ async fn a_partitioned_table_is_reported_and_keeps_the_order_in_the_suggested_mo
     deployment.sql().run(statements).await;
 
     assert_doctor_and_log_warn(&deployment, "ordered").await;
+    let migrate = run_command(&["migrate"], &deployment.config);
+    migrate.assert_stderr(0, &[CODE, "does not keep the order", "relay.mode = \"ordered\""]);
+    assert!(!migrate.mentions("everything is in place"), "{}", migrate.stderr);
+    let status = run_command(&["status"], &deployment.config).unwrapped();
+    status.assert_stdout(0, &["OK: ", "note: outbox \"outbox\": exclusive mode does not keep the order"]);
 
     write_config(&deployment, "ordered");
     assert_keeps_order(&deployment).await;

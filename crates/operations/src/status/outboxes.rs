@@ -27,6 +27,7 @@ use super::notes::Notes;
 use super::waiting::{self, WaitingEventsRow};
 use super::workloads::oldest_dead;
 use crate::effects::Open;
+use crate::exclusive_order::exclusive_order_warning;
 use crate::internal::is_unavailable;
 use crate::problems::RuntimeProblem;
 use crate::push;
@@ -252,6 +253,11 @@ async fn read_one(
         ));
     } else if config.has_leader(outbox) {
         notes.warn(format!("{subject}: no relay is the leader"));
+    }
+
+    let warning = Box::pin(exclusive_order_warning(config, store, outbox)).await;
+    if let Some(warning) = notes.unless_failed(&format!("{subject}: the order index"), warning) {
+        notes.add_caveat(format!("{subject}: {}; `consign doctor` prints the fix", warning.text));
     }
 
     let source = read_source(config, store, outbox, totals, &mut notes).await?;
