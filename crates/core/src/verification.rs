@@ -347,6 +347,18 @@ impl Verification {
         self.since = None;
     }
 
+    /// Gives up on the waiting events, which then count as dropped. Call it if they were sent before the consumer's
+    /// queue existed, because the consumer may never have been meant to get them.
+    pub fn drop_waiting(&mut self) {
+        for ledger in self.ledgers.values_mut() {
+            for span in ledger.spans.iter_mut().filter(|span| span.is_waiting()) {
+                self.closed.add_dropped(span.dropped_if_abandoned(), ledger.caught_up_at);
+                span.skip();
+                self.since = None;
+            }
+        }
+    }
+
     /// Makes the next rounds judge the unmatched events again. Call it instead of [`Self::restart`] if the only
     /// change is that the config now lists the consumer's event types.
     pub fn declare_types(&mut self, event_types: &[String], now: Duration) {

@@ -41,7 +41,8 @@ pub struct Summary {
     pub overdue: u64,
     /// Events without a record that may not need one.
     pub unmatched: u64,
-    /// Events that can no longer be judged, because the config has changed or their rows were deleted.
+    /// Events that can no longer be judged, because the config has changed, their rows were deleted, or the queue did
+    /// not exist yet.
     pub dropped: u64,
     /// Missing, overdue, dropped and unmatched events that an operator has accepted. Whole ranges are accepted, so
     /// this includes the failed events in those ranges.

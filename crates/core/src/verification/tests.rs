@@ -246,6 +246,17 @@ fn a_restart_keeps_losses_and_counts_what_it_drops() {
 }
 
 #[test]
+fn waiting_events_can_be_dropped_without_the_later_ones() {
+    let mut example = Example::started(None);
+    example.send(&[Absent, Absent]).run(1);
+
+    example.state.drop_waiting();
+
+    assert_eq!(example.send(&[Applied]).after(5), "1 matched, 2 dropped");
+    assert!(example.run(0).since > Some(MINUTE));
+}
+
+#[test]
 fn a_deleted_loss_is_dropped_until_it_leaves_the_period() {
     let mut example = Example::started(None);
     example.send(&[Absent, Absent, Applied]).run(3);

@@ -372,7 +372,7 @@ impl VerifiedConsumer {
             stored.verification = Verification::default();
         }
 
-        let progress = read_progress(&mut self.queue, &self.recipient, stored).await?;
+        let progress = read_progress(&mut self.queue, &self.recipient, stored).await;
         let settings =
             Settings { is_foreign: stored.is_foreign, processing_time: stored.processing_time, ..settings };
         let round =
@@ -411,42 +411,44 @@ fn can_catch_up(verification: &Verification, now: Duration) -> bool {
 }
 
 /// Returns how far the consumer has read. The broker is asked only if events are waiting, or if the queue was
-/// absent in the last round. Returns `None`, which skips the round, if the queue has never existed.
-async fn read_progress(
-    queue: &mut QueueReader,
-    recipient: &Recipient,
-    stored: &mut Stored,
-) -> Option<Progress> {
-    let awaits_queue = std::mem::take(&mut stored.awaits_queue);
+/// absent in the last round.
+async fn read_progress(queue: &mut QueueReader, recipient: &Recipient, stored: &mut Stored) -> Progress {
     let was_missing = stored.missing_queue.take().is_some();
-    if stored.verification.summary().waiting == 0 && !awaits_queue && !was_missing {
-        return Some(Progress::Unknown);
+    if stored.verification.summary().waiting == 0 && !stored.awaits_queue && !was_missing {
+        return Progress::Unknown;
     }
 
+    // Events that were dropped while the queue was awaited do not show that it has existed.
+    let has_existed = stored.has_seen_queue || !stored.awaits_queue && has_results(&stored.verification);
     match queue.read(recipient).await {
-        Ok(progress) => {
-            // A successful read gives no progress only during a pause.
-            stored.is_paused = progress == Progress::Unknown;
-            stored.has_seen_queue |= !stored.is_paused;
-            Some(progress)
+        // A successful read gives no progress only during a pause.
+        Ok(Progress::Unknown) => {
+            stored.is_paused = true;
+            Progress::Unknown
         }
-        Err(QueueReadError::Missing(name)) if stored.has_seen_queue || has_results(&stored.verification) => {
+        Ok(progress) => {
+            stored.has_seen_queue = true;
+            if std::mem::take(&mut stored.awaits_queue) {
+                stored.verification.drop_waiting();
+            }
+            progress
+        }
+        Err(QueueReadError::Missing(name)) if has_existed => {
             stored.missing_queue = Some(name);
             // The messages have vanished with their queue.
-            Some(Progress::Queue { is_empty: true, may_have_consumers: false, in_order: true })
+            Progress::Queue { is_empty: true, may_have_consumers: false, in_order: true }
         }
-        // The consumer has not been set up yet, so it cannot have missed anything.
+        // The consumer has not been set up yet. Only an operator knows whether it needs the earlier events.
         Err(error @ QueueReadError::Missing(_)) => {
-            stored.verification = Verification::default();
-            stored.baselines.clear();
+            stored.verification.drop_waiting();
             stored.awaits_queue = true;
             stored.record_problem(error.to_string());
-            None
+            Progress::Unknown
         }
         Err(error) => {
             stored.has_failed = matches!(error, QueueReadError::Failed(..));
             stored.advice = Some(error.to_string());
-            Some(Progress::Unknown)
+            Progress::Unknown
         }
     }
 }

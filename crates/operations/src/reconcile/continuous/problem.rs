@@ -35,7 +35,7 @@ pub enum VerificationProblemKind {
     Conflicts,
     /// A handler has accepted pushes, and no marker with their ids exists, or can be found without an index.
     UnmarkedPushes,
-    /// A config change or a clean-up has dropped events before their verdict.
+    /// A config change, a clean-up or the wait for the queue has dropped events before their verdict.
     Unchecked,
     /// A query of the verification fails, or the config of another service cannot be read.
     Failing,
@@ -128,8 +128,8 @@ impl VerificationReport {
         }
         if self.dropped() > 0 {
             let text = format!(
-                "{} unchecked, because the config changed or outbox rows were deleted. After a full check of the \
-                 remaining rows, `{accept}` ends this warning",
+                "{} unchecked, because the config changed, outbox rows were deleted, or the queue did not exist yet. \
+                 After a full check of the remaining rows, `{accept}` ends this warning",
                 self.dropped()
             );
             add(Kind::Unchecked, text, Some(&full_check));
@@ -183,8 +183,8 @@ impl VerificationReport {
         })
     }
 
-    /// Returns the number of events that can no longer be judged, after a config change or the deletion of their
-    /// rows.
+    /// Returns the number of events that can no longer be judged, after a config change, the deletion of their
+    /// rows, or the wait for the queue.
     pub(super) const fn dropped(&self) -> u64 {
         self.unchecked.saturating_sub(self.unmatched)
     }

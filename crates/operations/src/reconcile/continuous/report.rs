@@ -65,7 +65,7 @@ pub struct VerificationReport {
     pub outboxes: Vec<String>,
     /// Events that are parked, dead letters or in conflict.
     pub failed: u64,
-    /// The unmatched events, and those that a config change or a clean-up has dropped.
+    /// The unmatched events, and those that a config change, a clean-up or the wait for the queue has dropped.
     pub unchecked: u64,
     /// Lost and unchecked events that an operator has accepted with `consign reconcile --accept`.
     pub accepted: u64,
@@ -247,7 +247,7 @@ impl VerificationReport {
         if self.missing + self.overdue > before.missing + before.overdue {
             tracing::warn!(consumer, result = %self, "the consumer has not applied events that were sent to it");
         } else if self.dropped() > before.dropped() {
-            tracing::warn!(consumer, result = %self, "a config change or a clean-up has left events unchecked");
+            tracing::warn!(consumer, result = %self, "a config change, a clean-up or a missing queue has left events unchecked");
         } else if cause(self) != cause(before) || self.result != before.result || before.checked_at.is_none()
         {
             tracing::info!(consumer, result = %self, "continuous verification");

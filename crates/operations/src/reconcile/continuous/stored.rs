@@ -30,7 +30,7 @@ pub struct Stored {
     pub interval: Duration,
     /// Whether the user's service writes the records, and not a consumer that consign runs.
     pub is_foreign: bool,
-    /// Whether the verification begins only once the consumer's queue exists.
+    /// Whether the consumer's queue has not been created yet. Until it is, the sent events count as dropped.
     pub awaits_queue: bool,
     /// Why the last round left events unchecked, with the remedy.
     pub problem: Option<String>,

@@ -146,6 +146,35 @@ async fn losses_of_a_declared_type_on_a_second_queue_are_unchecked(deployment: D
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
+async fn events_from_before_the_queue_existed_are_unchecked() {
+    let deployment = Deployment::on_mysql_and_rabbitmq().await;
+    deployment.append_config(EVERY_SECOND);
+    // The audit queue takes the events, so the broker confirms them.
+    RabbitMqClient::open(deployment.broker).await.delete(&[deployment.queue_name("points")], &[]).await;
+    let relay = Child::start("relay", &deployment.config, &[]);
+    until_idle(&deployment).await;
+
+    pay(&deployment, [1, 2]).await;
+
+    until(&deployment, |line| line["unchecked"] == 2).await;
+    let line = after_rounds(&deployment, 2).await;
+    assert!(line["missing_queue"].is_null() && line["unchecked"] == 2, "{line}");
+
+    run_command(&["topology", "apply"], &deployment.config).assert_success();
+    let consumer = Child::start("consume", &deployment.config, &[]);
+    after_rounds(&deployment, 2).await;
+    pay(&deployment, [3]).await;
+
+    until(&deployment, |line| line["matched"] == 1 && line["unchecked"] == 2).await;
+    run_command(&["status"], &deployment.config)
+        .unwrapped()
+        .assert_stdout(0, &["PROBLEMS: ", "did not exist yet"]);
+    drain(consumer).await;
+    drain(relay).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_events_of_a_vanished_queue_are_overdue() {
     let deployment = Deployment::on_mysql_and_rabbitmq().await;
     let queues = [deployment.queue_name("points")];
