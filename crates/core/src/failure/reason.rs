@@ -13,6 +13,8 @@ use sha2::{Digest, Sha256};
 const PAUSED: &str = "paused by an operator: ";
 const ANSWERED: &str = "the provider answered ";
 const HANDLER_FAILED: &str = "the handler failed with status ";
+/// Replaces [`HANDLER_FAILED`] for the status 429, with which a handler only asks for a slower pace.
+const HANDLER_ANSWERED: &str = "the handler answered with status ";
 const PARTITION_UNAVAILABLE: &str = "a partition is unavailable: ";
 const ROUTE_REFUSED: &str = "the route refuses events: ";
 const UNROUTABLE: &str = "unroutable: ";
@@ -107,7 +109,7 @@ impl<'a> FailureReason<'a> {
         after(PAUSED)
             .map(Self::Paused)
             .or_else(|| after(ANSWERED).map(Self::Answered))
-            .or_else(|| after(HANDLER_FAILED).map(Self::HandlerFailed))
+            .or_else(|| after(HANDLER_FAILED).or(after(HANDLER_ANSWERED)).map(Self::HandlerFailed))
             .or_else(|| after(PARTITION_UNAVAILABLE).map(Self::PartitionUnavailable))
             .or_else(|| after(ROUTE_REFUSED).map(Self::RouteRefused))
             .or_else(|| after(UNROUTABLE).map(Self::Unroutable))
@@ -218,6 +220,9 @@ impl fmt::Display for FailureReason<'_> {
         match *self {
             Self::Paused(object) => write!(formatter, "{PAUSED}{object}"),
             Self::Answered(answer) => write!(formatter, "{ANSWERED}{answer}"),
+            Self::HandlerFailed(answer) if self.http_status() == Some(429) => {
+                write!(formatter, "{HANDLER_ANSWERED}{answer}")
+            }
             Self::HandlerFailed(answer) => write!(formatter, "{HANDLER_FAILED}{answer}"),
             Self::PartitionUnavailable(cause) => write!(formatter, "{PARTITION_UNAVAILABLE}{cause}"),
             Self::RouteRefused(cause) => write!(formatter, "{ROUTE_REFUSED}{cause}"),
@@ -271,6 +276,16 @@ mod tests {
             assert_eq!(FailureReason::parse(&reason.to_string()), reason);
         }
         assert_eq!(BehindEarlierEvent.to_string(), crate::relay::BEHIND);
+    }
+
+    #[test]
+    fn a_429_is_not_called_a_failure_and_its_earlier_text_is_still_read() {
+        let text = Answered("429").of_push().to_string();
+
+        assert_eq!(text, "the handler answered with status 429");
+        for stored in [text.as_str(), "the handler failed with status 429"] {
+            assert!(FailureReason::parse(stored).is_requested_wait(), "{stored}");
+        }
     }
 
     #[test]

@@ -162,6 +162,7 @@ async fn a_wait_that_the_handler_has_requested_is_no_error() {
         deployment.eventually(WAIT_LIMIT, "status shows the wait", is_shown).await;
 
         assert!(!shown.contains("events-failing") && !shown.contains("fix the handler"), "{shown}");
+        assert!(gateway_status.is_none() || !shown.contains("the handler failed"), "{shown}");
     }
 }
 
