@@ -12,6 +12,9 @@
 //! process uses only its own observations, so a broken or newly started instance never dead-letters messages
 //! that other instances could process.
 //!
+//! A message without a type, such as one that an operator has published by hand, may have no like that ever succeeds.
+//! So every applied message also counts as a success of [`NO_TYPE`].
+//!
 //! A database error that looks like an outage needs stronger evidence: a delivery of the same type must be
 //! applied strictly after the failure. `BatchRound` and the `outages` fields track that order.
 
@@ -41,6 +44,10 @@ const STALE_AFTER: Duration = Duration::from_mins(10);
 /// type up by its own name. That costs a failing transaction for each delivery. The failure is still systemic, so
 /// it counts no attempt and causes no dead letter.
 const TYPES_MAX: usize = 1_000;
+/// The name of that shared record.
+const FURTHER_TYPES: &str = "(further types)";
+/// The type of a message that has none.
+const NO_TYPE: &str = "";
 
 /// Identifies a delivery across its attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,7 +160,7 @@ impl<'a> DeliveryIdentity<'a> {
 }
 
 pub(super) fn type_of(message: &Message) -> &str {
-    message.message_type.as_deref().unwrap_or_default()
+    message.message_type.as_deref().unwrap_or(NO_TYPE)
 }
 
 impl Attribution {
@@ -195,7 +202,11 @@ impl Attribution {
         }
         let record = self.type_record(event_type);
         record.applied_after_outage = record.applied_after_outage.max(round.outages_seen);
-        for (_, hash) in round.outages.extract_if(.., |(failed, _)| failed == event_type) {
+        if let Some(untyped) = self.types.get_mut(NO_TYPE) {
+            untyped.applied_after_outage = untyped.applied_after_outage.max(round.outages_seen);
+        }
+        for (_, hash) in round.outages.extract_if(.., |(failed, _)| failed == event_type || failed == NO_TYPE)
+        {
             self.outages.entry(hash).and_modify(|first| *first = 0);
         }
     }
@@ -204,11 +215,11 @@ impl Attribution {
         self.applied
     }
 
-    /// Returns the type's record, and creates it if needed. Types beyond the limit share the record with the
-    /// empty name.
+    /// Returns the type's record, and creates it if needed. Types beyond the limit share one record.
     fn type_record(&mut self, event_type: &str) -> &mut TypeRecord {
         let known = self.types.contains_key(event_type);
-        let name = if known || self.types.len() < TYPES_MAX { event_type } else { "" };
+        let has_room = self.types.len() < TYPES_MAX || event_type == NO_TYPE;
+        let name = if known || has_room { event_type } else { FURTHER_TYPES };
         if !known {
             self.types.entry(name.to_owned()).or_default();
         }
@@ -295,7 +306,7 @@ impl Attribution {
         processed == Processed::Applied && std::mem::take(&mut self.has_held_deliveries)
     }
 
-    /// Records a committed result. If its event type's circuit was open, closes the circuit and returns it.
+    /// Records a committed result. If that closes a circuit, returns the circuit.
     pub(super) fn record_result(
         &mut self,
         id: DeliveryIdentity<'_>,
@@ -316,19 +327,26 @@ impl Attribution {
             record.last_applied = applied;
         }
 
-        let circuit = record.circuit.take()?;
-        self.steady_since = now;
-        if !self.any_open() {
-            self.parked.estimate = 0;
-        }
-        if processed == Processed::Applied && had_failed {
+        let own = record.circuit.take().map(|circuit| (id.event_type, circuit));
+        if own.is_some() && processed == Processed::Applied && had_failed {
             // The shared cause is fixed, so the earlier failures say nothing about individual messages.
             self.failed.clear();
             self.outages.clear();
         }
 
-        let OpenTypeCircuit { timer, reason, .. } = circuit;
-        Some(CircuitReport { event_type: id.event_type.to_owned(), reason, since: timer.open_since })
+        let untyped = self.types.get_mut(NO_TYPE).filter(|_| processed == Processed::Applied);
+        let untyped = untyped.and_then(|record| {
+            record.failed_in_a_row.clear();
+            record.last_applied = applied;
+            Some((NO_TYPE, record.circuit.take()?))
+        });
+
+        let (event_type, OpenTypeCircuit { timer, reason, .. }) = own.or(untyped)?;
+        self.steady_since = now;
+        if !self.any_open() {
+            self.parked.estimate = 0;
+        }
+        Some(CircuitReport { event_type: event_type.to_owned(), reason, since: timer.open_since })
     }
 
     pub(super) fn forget_delivery(&mut self, hash: u64) {

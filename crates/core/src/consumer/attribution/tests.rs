@@ -125,6 +125,26 @@ fn each_event_type_has_its_own_circuit() {
 }
 
 #[test]
+fn any_success_is_evidence_against_messages_without_a_type() {
+    for count in [1, FAILURES_TO_OPEN] {
+        let mut attribution = Attribution::new(START);
+        let fail_all = |attribution: &mut Attribution| -> Vec<FailureVerdict> {
+            let begun = attribution.applied_count();
+            let ids = (0..count).map(|number| of_type(NO_TYPE, &number.to_string()));
+            ids.map(|id| attribution.record_failure(id, begun, "not JSON", Probing::EveryDelivery, at(0)))
+                .collect()
+        };
+        fail_all(&mut attribution);
+        attribution.record_result(id("repeat"), Processed::Duplicate, at(0));
+        assert!(!fail_all(&mut attribution).contains(&FailureVerdict::Poison));
+
+        apply(&mut attribution, "good", 0);
+
+        assert_eq!(fail_all(&mut attribution), vec![FailureVerdict::Poison; count]);
+    }
+}
+
+#[test]
 fn known_poison_messages_do_not_open_the_circuit() {
     let mut attribution = open_circuit();
     apply(&mut attribution, "good", 1);
