@@ -181,8 +181,8 @@ impl<DB: Supported> Consign<DB> {
         Self { name: name.into(), ..self }
     }
 
-    /// Creates missing tables at startup, and adds missing columns as nullable. Without this,
-    /// [`start`](Self::start) fails if a table is missing.
+    /// Creates missing tables at startup, and adds missing columns as nullable. That includes the tables of the
+    /// binary's verification and dashboard. Without this, [`start`](Self::start) fails if a table is missing.
     pub fn create_tables(mut self) -> Self {
         self.tables.creates = true;
         self

@@ -40,7 +40,7 @@ impl ServiceTables {
                 self.records_calls,
             ));
             let schema = if consumes { schema.with_markers(self.markers.clone()) } else { schema };
-            schema.apply().await.map_err(StartError::Store)?;
+            schema.with_operations().apply().await.map_err(StartError::Store)?;
         }
 
         let to_start_error = |error| match error {

@@ -126,6 +126,18 @@ async fn a_missing_table_fails_startup_and_names_the_fix() {
 }
 
 #[tokio::test]
+async fn create_tables_includes_those_of_the_verification() {
+    let (folder, pool) = files().await;
+
+    let consign = Consign::new(&pool).create_tables().embedded(folder.path().join("queue.db"));
+    consign.start().await.unwrap().drain().await;
+
+    for count in ["SELECT COUNT(*) FROM consign_process", "SELECT COUNT(*) FROM consign_reconcile"] {
+        until(&pool, count, 0).await;
+    }
+}
+
+#[tokio::test]
 async fn a_service_without_a_broker_or_with_an_unsuitable_database_is_rejected() {
     let (folder, pool) = files().await;
     assert_eq!(Consign::new(&pool).create_tables().start().await.map(drop), Err(StartError::NoBroker));
