@@ -63,7 +63,7 @@ fn describe(found: Found, words: &Words) -> String {
     let figures = [(words.lost, found.lost), (words.doubled, found.doubled), (words.wrong, found.wrong)];
     let defects = figures.iter().filter(|(_, count)| *count != 0);
     let defects: Vec<String> = defects.map(|(word, count)| format!("{word} {count}")).collect();
-    if defects.is_empty() { "0 0 0".into() } else { defects.join(", ") }
+    if defects.is_empty() { words.no_defect.into() } else { defects.join(", ") }
 }
 
 #[cfg(test)]
@@ -76,6 +76,14 @@ mod tests {
     fn compared(naive: Found, consign: Found) -> Comparison {
         let [naive, consign] = [naive, consign].map(|found| SideResult { found, timeline: Vec::new() });
         Comparison { id: Scenario::CommitThenSend, backend: Backend::Embedded, naive, consign }
+    }
+
+    #[test]
+    fn each_result_is_described_in_words() {
+        let words = Language::En.words();
+
+        assert_eq!(describe(Found::default(), words), "no defect");
+        assert_eq!(describe(Found { lost: 2, wrong: 1, ..Found::default() }, words), "lost 2, wrong 1");
     }
 
     #[test]

@@ -43,6 +43,8 @@ pub struct Words {
     pub lost: &'static str,
     pub doubled: &'static str,
     pub wrong: &'static str,
+    /// The result of a side that has lost, doubled and corrupted nothing.
+    pub no_defect: &'static str,
     /// Precedes one order number.
     pub order: &'static str,
     /// Precedes several order numbers.

@@ -21,6 +21,7 @@ pub const WORDS: Words = Words {
     lost: "lost",
     doubled: "doubled",
     wrong: "wrong",
+    no_defect: "no defect",
     order: "order",
     orders: "orders",
     left_out: "more steps",

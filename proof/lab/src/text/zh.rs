@@ -20,6 +20,7 @@ pub const WORDS: Words = Words {
     lost: "丢失",
     doubled: "重复",
     wrong: "错误",
+    no_defect: "没有问题",
     order: "订单",
     orders: "订单",
     left_out: "个步骤省略",
