@@ -82,6 +82,11 @@ pub fn marker_names(config: &Config) -> BTreeSet<String> {
     names.flat_map(|name| [name.to_owned(), format!("{name}:pushed")]).collect()
 }
 
+/// Returns the config file of the service in `[database.NAME]`, if that section names one.
+pub fn other_config_file<'c>(config: &'c Config, name: &str) -> Option<&'c std::path::Path> {
+    config.neighbours.get(name)?.config.as_deref()
+}
+
 /// Returns the interval of continuous verification, unless it is turned off.
 pub fn verification_interval(config: &Config) -> Option<Duration> {
     Some(Duration::from_secs(config.settings().verify_seconds)).filter(|interval| !interval.is_zero())

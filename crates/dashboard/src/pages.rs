@@ -38,6 +38,7 @@ mod filter;
 mod flow;
 mod frame;
 mod login;
+mod other_services;
 mod overview;
 mod parts;
 mod payload;

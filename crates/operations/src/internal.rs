@@ -21,6 +21,7 @@ pub use crate::output::config_flag::{
     set_config_flag, set_user_command, with_config_flag, with_user_command, with_user_command_in_json,
 };
 pub use crate::output::wrap::wrap;
+pub use crate::owner::Owner;
 pub use crate::pause::places::StoredPauses;
 use crate::places::QueryError;
 pub use crate::problems::causes::{ProblemGroup, group_by_cause};
@@ -40,6 +41,8 @@ pub use crate::relayed_tables::{
 };
 pub use crate::schema_layout::{GUIDES_SCHEMA, unmoved_tables_note, unread_outbox_findings};
 pub use crate::status::{OutboxesStatus, ServiceStatus, Status};
+use crate::trace::Tracer;
+pub use crate::trace::links::{LinkTarget, LinkedReport, RecordLink};
 pub use crate::trace::readable::make_readable;
 use crate::trace::report::{Gap, Reason};
 pub use crate::trace::verdict::TraceVerdict;
@@ -55,6 +58,11 @@ pub fn of_half<T: Default>(is_used: bool, answer: anyhow::Result<T>) -> anyhow::
         Err(error) if !is_used && is_absent(&error) => Ok(T::default()),
         answer => answer,
     }
+}
+
+/// Like [`Tracer::id_or_key`], with the records that the facts refer to.
+pub async fn trace_with_links(tracer: Tracer<'_>, text: &str) -> LinkedReport {
+    tracer.linked_id_or_key(text).await
 }
 
 /// Returns whether a server did not answer a query. An answer that a queue does not exist is no such failure.

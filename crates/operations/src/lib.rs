@@ -12,7 +12,8 @@
 //! - Setup: `relayed_tables` records where each outbox's events go, and `schema_layout` finds an outbox that no relay reads.
 //!   `exclusive_order` finds an outbox whose order exclusive mode cannot keep.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, `when` parses
-//!   times, `readiness` defines the lines of `/readyz`, and [`output`] prints.
+//!   times, `readiness` defines the lines of `/readyz`, `owner` addresses commands to the right service, and
+//!   [`output`] prints.
 
 pub mod age;
 mod changes;
@@ -29,6 +30,7 @@ mod idle;
 #[doc(hidden)]
 pub mod internal;
 pub mod output;
+mod owner;
 pub mod pause;
 pub mod places;
 mod problems;

@@ -31,6 +31,7 @@ use consign_store::trace::TracedDelivery;
 use consign_store::{Inbox, Outbox};
 use futures_util::future::join_all;
 
+use crate::owner::Owner;
 use crate::trace::report::Reason;
 
 /// The default timeout for one query in an interactive command.
@@ -54,6 +55,8 @@ pub struct Places {
     pub(crate) handlers: Vec<HandlerInbox>,
     /// The config of each neighbour that has one.
     pub(crate) neighbours: BTreeMap<String, Answer<Arc<Config>>>,
+    /// Has the same keys as `neighbours`.
+    owners: BTreeMap<String, Owner>,
 }
 
 /// An outbox and its connection.
@@ -152,8 +155,14 @@ impl Places {
             senders,
             receivers: receivers.concat(),
             handlers: handlers.concat(),
+            owners: neighbours.keys().map(|name| (name.clone(), Owner::named(config, name))).collect(),
             neighbours,
         }
+    }
+
+    /// Returns the owner of the outbox or consumer with this qualified name.
+    pub(crate) fn owner(&self, name: &str) -> Owner {
+        name.split_once('/').and_then(|(service, _)| self.owners.get(service)).cloned().unwrap_or_default()
     }
 
     /// Returns the handler of the consumer with this qualified name, if it has `push_to`.

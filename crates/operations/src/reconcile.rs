@@ -184,10 +184,15 @@ impl<'r> Reconciler<'r> {
 
             let keys_folder = folder.inner(&number.to_string())?;
             let mut unverified = Unverified::default();
-            let outcome = self
+            let mut outcome = self
                 .compare(name, history, &keys_folder, &mut unverified)
                 .await
                 .map_err(|error| format!("{error:#}"));
+            // The commands in the details are about the records and the queue of the check's consumer.
+            let owner = self.places.owner(name);
+            for found in outcome.iter_mut().flat_map(|outcome| &mut outcome.named) {
+                found.detail = owner.advice(&found.detail);
+            }
             consign_failpoint::pass("reconcile.after_second_look");
 
             // All discrepancies are counted, but only the `named` ones are listed with their keys.

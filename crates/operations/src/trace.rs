@@ -7,7 +7,7 @@
 //!
 //! `search`, `by_id` and `keys` find the events. `judge`, `applied`, `marker_age`, `provider`, `push` and `handler`
 //! interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
-//! sums them up.
+//! sums them up. `links` has the records that the lines refer to.
 //!
 //! A report has *facts*, each with the strength of its evidence, and *gaps*, which say what is unknown and why. A
 //! `Sender` is an outbox, and a `Receiver` is a consumer of a queue.
@@ -38,6 +38,7 @@ mod by_id;
 mod handler;
 pub(crate) mod judge;
 mod keys;
+pub(crate) mod links;
 mod marker_age;
 mod provider;
 mod push;
@@ -48,6 +49,7 @@ pub(crate) mod verdict;
 
 use applied::TracedTable;
 use judge::{Addressee, BrokerCopies, ConsumerState, Journey, TracedDestination};
+use links::LinkedReport;
 use marker_age::EventAge;
 use report::{Evidence, Handoff, Reason, Report, TraceLines};
 
@@ -102,23 +104,27 @@ impl LocatedEvent<'_> {
 impl Tracer<'_> {
     /// Traces the event with this id or, if there is none, the events with this business key.
     pub async fn id_or_key(self, text: &str) -> Report {
-        let mut report = Report::default();
+        self.linked_id_or_key(text).await.report
+    }
+
+    pub(crate) async fn linked_id_or_key(self, text: &str) -> LinkedReport {
+        let mut report = LinkedReport::default();
         search::by_id_or_key(self, &mut report, text).await;
         report
     }
 
     pub async fn aggregate(self, aggregate: &str) -> Report {
-        let mut report = Report::default();
+        let mut report = LinkedReport::default();
         search::by_aggregate(self, &mut report, aggregate).await;
-        report
+        report.report
     }
 
     /// Reports one event's whole path: its row, its publish attempts, and then its HTTP call or each consumer.
-    async fn follow(self, report: &mut Report, found: &LocatedEvent<'_>) {
+    async fn follow(self, report: &mut LinkedReport, found: &LocatedEvent<'_>) {
         let LocatedEvent { sender, store, traced, .. } = found;
         let config = &sender.config;
         let event_id = traced.event_id.as_str();
-        let mut lines = TraceLines::of(event_id, report);
+        let mut lines = TraceLines::about(self.places.owner(&sender.name), event_id, report);
         judge::intent(&mut lines, &sender.name, traced);
 
         let attempts = query(store.attempts(&EventId::stored(event_id), ATTEMPTS_MAX)).await;
@@ -199,7 +205,7 @@ impl Tracer<'_> {
 
         let (effects, pushed): (Vec<_>, Vec<_>) = effects.into_iter().unzip();
         for effect in effects {
-            report.add(effect);
+            report.append(effect);
         }
         // A consumer with `push_to` stores the message as a new event, which has a path of its own.
         for id in pushed.iter().flatten() {
@@ -305,7 +311,7 @@ async fn trace_consumer(
     reach: Reach,
     journey: Journey<'_>,
     position: Option<Position>,
-) -> (Report, Option<String>) {
+) -> (LinkedReport, Option<String>) {
     let (mut message, operation) = receiver.read(event, outbox_header(&sender.config, &sender.outbox.name));
     let to = Addressee {
         name: &receiver.name,
@@ -317,8 +323,8 @@ async fn trace_consumer(
         operation: &operation,
     };
 
-    let mut report = Report::default();
-    let mut lines = TraceLines::of(journey.event_id, &mut report);
+    let mut report = LinkedReport::default();
+    let mut lines = TraceLines::about(places.owner(&receiver.name), journey.event_id, &mut report);
     if receiver.consumer.is_external()
         && !keeps_records(&receiver.config, receiver.consumer.consumer.name())
         && journey.copies != BrokerCopies::None

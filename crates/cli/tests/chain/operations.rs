@@ -35,6 +35,7 @@ mod stalled;
 mod status;
 mod stuck;
 mod trace;
+mod two_services;
 mod undone_writes;
 mod until_idle;
 mod verdict;

@@ -23,7 +23,7 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_enco
 
 use super::parts::{
     LONG, Level, actions_with_note, date, equivalent_command, event_link, format_number, letter_link,
-    local_date, prose_with_links, search_link, table, text,
+    local_date, prose, search_link, table, text,
 };
 use super::visit::{PageError, PageResult, Visit};
 use super::{events, filter, frame, payload, task};
@@ -114,7 +114,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> PageResult {
     let content = html! {
         (notice_on_top)
         (task::render_running_tasks(visit))
-        @for failure in &failures { (Level::Bad.notice(prose_with_links(visit, failure))) }
+        @for failure in &failures { (Level::Bad.notice(prose(failure))) }
         @for notice in &queue_notices { (notice) }
         @if count.matched > 0 || count.is_capped || !is_unfiltered {
             (filter::render_form(visit, "dead", &[], letters.iter().filter_map(|(letter, _)| letter.letter_type())))
@@ -137,7 +137,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> PageResult {
             }
         }
         @for link in next_page_links { (link) }
-        @for note in notes { p.quiet { (prose_with_links(visit, &note)) } }
+        @for note in notes { p.quiet { (prose(&note)) } }
         (equivalent_command(visit, &["dead", "list"]))
     };
     Ok(frame::page(visit, visit.say("Dead letters", "死信"), &content))
@@ -160,7 +160,7 @@ fn render_queue_notices(visit: &Visit<'_>) -> Vec<Markup> {
             format!("{consumer} · dead letters in queue {queue}: {count} · {remedy}"),
             format!("{consumer} · 队列 {queue} 中的死信：{count} · {remedy}"),
         );
-        Some(Level::Bad.notice(prose_with_links(visit, line.as_str())))
+        Some(Level::Bad.notice(prose(line.as_str())))
     });
     notices.collect()
 }
@@ -243,7 +243,7 @@ fn render_group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withhe
     html! {
         form.card.letters method="post" action=(visit.link("dead", &filter::active_fields(visit))) {
             h2 { span.step { (letters.len()) } (text(owner_name(visit.config, first))) " · " (text(first.letter_type())) }
-            p { (prose_with_links(visit, first.reason().unwrap_or("–"))) }
+            p { (prose(first.reason().unwrap_or("–"))) }
             (list(oldest))
             @if !others.is_empty() {
                 details {
@@ -311,7 +311,7 @@ pub async fn show_delivery(visit: &Visit<'_>) -> PageResult {
         text(dead.resolution.as_deref()),
     ];
     let content = html! {
-        (Level::Bad.notice(prose_with_links(visit, &dead.reason)))
+        (Level::Bad.notice(prose(&dead.reason)))
         (table(headings, [facts]))
         (payload::render_message(visit, &dead.headers, &dead.payload, dead.payload_bytes))
         @if dead.resolution.is_none() { (render_form(visit, &id)) }

@@ -12,7 +12,7 @@ use maud::{Markup, html};
 use tokio::time::Instant;
 
 use super::frame;
-use super::parts::{Level, equivalent_command, format_duration, prose_with_links, table, text};
+use super::parts::{Level, equivalent_command, format_duration, prose, table, text};
 use super::visit::Visit;
 use crate::lock;
 use crate::reply::HttpReply;
@@ -38,7 +38,7 @@ pub fn show(visit: &Visit<'_>) -> HttpReply {
             p.quiet { (visit.say(format!("Checked {age} ago."), format!("{age} 前的结果。"))) }
             @match found {
                 Ok(found) => (list(visit, &found)),
-                Err(why) => (Level::Bad.notice(prose_with_links(visit, why.as_str()))),
+                Err(why) => (Level::Bad.notice(prose(why.as_str()))),
             }
         }
         (equivalent_command(visit, &["doctor"]))
@@ -79,9 +79,8 @@ fn list(visit: &Visit<'_>, all: &[OutboxFinding]) -> Markup {
             Severity::Warning => Level::Warning.mark(visit.say("warning", "警告")),
             Severity::Fine => Level::Good.mark(visit.say("fine", "正常")),
         };
-        let what =
-            html! { (prose_with_links(visit, finding.text.as_str())) " " code.quiet { (finding.code) } };
-        [severity, text(finding.subject.as_str()), what, prose_with_links(visit, finding.fix.as_str())]
+        let what = html! { (prose(finding.text.as_str())) " " code.quiet { (finding.code) } };
+        [severity, text(finding.subject.as_str()), what, prose(finding.fix.as_str())]
     });
     let headings = visit.say(["Severity", "Subject", "Finding", "Fix"], ["级别", "对象", "发现", "解决办法"]);
     html! { @if let Some(total) = total { p { (total) } } (table(headings, rows)) }

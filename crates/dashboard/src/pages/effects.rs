@@ -16,8 +16,8 @@ use maud::{Markup, html};
 
 use super::act::incomplete_form;
 use super::parts::{
-    Level, ROWS, actions, actions_with_note, equivalent_command, event_link, local_date, prose_with_links,
-    table, tabs, text,
+    Level, ROWS, actions, actions_with_note, equivalent_command, event_link, local_date, prose, table, tabs,
+    text,
 };
 use super::visit::{PageError, PageResult, Visit};
 use super::{filter, frame, task};
@@ -43,7 +43,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
             level.mark(state),
             text(&*open.key),
             html! {
-                (prose_with_links(visit, &open.text))
+                (prose(&open.text))
                 @if open.kind == "doubled" && visit.may_act() {
                     form method="post" action=(visit.link("effects", &[("outbox", &chosen.name), ("id", &open.event_id)])) {
                         (actions(visit, &[("undone", visit.say("Mark as handled", "标记为已处理"))]))

@@ -10,16 +10,19 @@ use consign_config::OutboxConfig;
 use consign_core::event::EventId;
 use consign_operations::dead::LetterId;
 use consign_operations::horizon;
-use consign_operations::internal::{ConsumerChanges, PushReplay, TraceVerdict, make_readable};
+use consign_operations::internal::{
+    ConsumerChanges, LinkTarget, LinkedReport, PushReplay, RecordLink, TraceVerdict, make_readable,
+    trace_with_links,
+};
 use consign_operations::places::Places;
 use consign_operations::trace::Tracer;
-use consign_operations::trace::report::{Evidence, Fact, Handoff, Report};
+use consign_operations::trace::report::{Evidence, Fact, Handoff};
 use consign_socket::internal::lookup;
 use maud::{Markup, html};
 
-use super::parts::{Level, actions, date, equivalent_command, event_link, prose_with_links, table, text};
+use super::parts::{Level, actions, date, equivalent_command, event_link, prose, table, text};
 use super::visit::{PageError, PageResult, Visit};
-use super::{dead, frame, payload, search};
+use super::{dead, frame, other_services, payload, search};
 use crate::lock;
 use crate::reply::HttpReply;
 
@@ -30,7 +33,8 @@ pub const DEPTH: u32 = 4000;
 pub async fn show(visit: &Visit<'_>) -> PageResult {
     let id = requested_id(visit)?;
     let places = open_places(visit).await;
-    let mut report = Tracer { places: &places, contents: visit.contents(), depth: DEPTH }.id_or_key(id).await;
+    let mut report =
+        trace_with_links(Tracer { places: &places, contents: visit.contents(), depth: DEPTH }, id).await;
     if !search::has_trace(&report, id) && report.facts.iter().all(|fact| fact.evidence == Evidence::Missing) {
         let content = html! {
             p.notice {
@@ -44,15 +48,17 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         return Ok(frame::page(visit, id, &content));
     }
 
-    make_readable(&places, &mut report).await;
+    make_readable(&places, &mut report.report).await;
+    let holders: Vec<&Fact> =
+        report.facts.iter().filter(|fact| is_outbox_row(fact) && fact.event == id).collect();
     let mut rows = Vec::new();
     for outbox in &visit.config.outboxes {
-        if report
-            .facts
-            .iter()
-            .any(|fact| is_outbox_row(fact) && fact.event == id && fact.place == outbox.name)
-        {
-            rows.push(render_outbox_row(visit, outbox, id).await?);
+        if holders.iter().any(|fact| fact.place == outbox.name) {
+            // Several outboxes, also of other services, may have this id. The buttons act on only one of them.
+            let name = &outbox.name;
+            let heading = visit.say(format!("The event in outbox {name}"), format!("发件箱 {name} 中的事件"));
+            let row = render_outbox_row(visit, outbox, id).await?;
+            rows.push(html! { @if holders.len() > 1 { h2 { (heading) } } (row) });
         }
     }
 
@@ -107,7 +113,7 @@ pub fn is_outbox_row(fact: &Fact) -> bool {
 }
 
 /// Renders the verdict and the facts of each event in the report. The event named `title` gets no heading.
-pub fn render_facts(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
+pub fn render_facts(visit: &Visit<'_>, report: &LinkedReport, title: &str) -> Markup {
     let headings =
         visit.say(["Step", "Where", "Evidence", "Time", "Details"], ["步骤", "位置", "证据", "时间", "说明"]);
     html! {
@@ -115,11 +121,11 @@ pub fn render_facts(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
             @let event = &facts[0].event;
             @if event != title { h2 { (event_link(visit, Some(event))) } }
             (render_verdict(visit, &TraceVerdict::of(report, event)))
-            (table(headings, facts.iter().map(|fact| render_fact(visit, fact))))
+            (table(headings, facts.iter().map(|fact| render_fact(visit, report, fact))))
             @for gap in report.unknown.iter().filter(|gap| gap.event == *event) {
                 p.quiet {
                     strong { (visit.say("Not known: ", "无法得知：")) }
-                    (prose_with_links(visit, report.sentence(gap).as_str()))
+                    (prose(report.sentence(gap).as_str()))
                 }
             }
         }
@@ -153,7 +159,7 @@ fn render_verdict(visit: &Visit<'_>, verdict: &TraceVerdict<'_>) -> Markup {
     level.notice(sentence)
 }
 
-fn render_fact(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
+fn render_fact(visit: &Visit<'_>, report: &LinkedReport, fact: &Fact) -> [Markup; 5] {
     let handoff = match fact.handoff {
         Handoff::Intent => visit.say("outbox", "发件箱"),
         Handoff::Broker => visit.say("publish", "发布"),
@@ -174,24 +180,27 @@ fn render_fact(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
         text(fact.place.as_str()),
         level.map_or_else(|| text(evidence), |level| level.mark(evidence)),
         date(fact.at.as_deref()),
-        render_details(visit, &fact.text),
+        html! { (prose(&fact.text)) @for link in report.links_of(fact) { span.cause { (render_link(visit, link)) } } },
     ]
 }
 
-/// Renders a fact's text, with a link to the other event that it names.
-fn render_details(visit: &Visit<'_>, fact: &str) -> Markup {
-    // The words before and after an event id, in the facts that name one.
-    let around = [
-        ("a duplicate of ", ", which"),
-        (" was applied by ", " with content"),
-        ("stored as event ", ", which"),
-    ];
-    let id_range = around.into_iter().find_map(|(before, after)| {
-        let start = fact.find(before)? + before.len();
-        Some(start..start + fact[start..].find(after)?).filter(|id| &fact[id.clone()] != "an unknown event")
-    });
-    let Some(id) = id_range else { return prose_with_links(visit, fact) };
-    html! { (text(&fact[..id.start])) (event_link(visit, Some(&fact[id.clone()]))) (prose_with_links(visit, &fact[id.end..])) }
+/// Links to a record. An event's page covers all services, but the other pages read only this service's database.
+fn render_link(visit: &Visit<'_>, RecordLink { owner, target }: &RecordLink) -> Markup {
+    let dead_letter = visit.say("Open the dead letter", "查看死信");
+    let conflict = visit.say("Open the conflict", "查看冲突");
+    let (list, page, label) = match target {
+        LinkTarget::Event(id) => {
+            return html! { (visit.say("Event ", "事件 ")) (event_link(visit, Some(id))) };
+        }
+        LinkTarget::DeadDelivery(number) => ("dead", format!("delivery/{number}"), dead_letter),
+        LinkTarget::DeadLetters => ("dead", "dead".into(), dead_letter),
+        LinkTarget::Conflict(number) => ("conflicts", format!("conflict/{number}"), conflict),
+        LinkTarget::Conflicts => ("conflicts", "conflicts".into(), conflict),
+    };
+    if let Some(service) = owner.other_service() {
+        return other_services::render_link(visit, service, list);
+    }
+    html! { a href=(visit.link(&page, &[])) { (label) } }
 }
 
 /// Renders the event's payload and the available actions.

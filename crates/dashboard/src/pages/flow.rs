@@ -17,7 +17,7 @@ use consign_core::route::DestinationName;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Level, equivalent_command, format_number, prose_with_links, table, tabs, text};
+use super::parts::{Level, equivalent_command, format_number, prose, table, tabs, text};
 use super::visit::{PageError, PageResult, Visit};
 use crate::board::Figures;
 use crate::sampler;
@@ -83,7 +83,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         (table(visit.say(["Process", "Command", "Version", "State"], ["进程", "命令", "版本", "状态"]), processes))
         p.quiet { (visit.say("Processes are listed when their config has [dashboard].", "只列出配置中含有 [dashboard] 的进程。")) }
         @if let Some(why) = board.exchange_error() {
-            (Level::Warning.notice(html! { (visit.say("Cannot list other processes: ", "无法得知其他进程：")) (prose_with_links(visit, why.as_str())) }))
+            (Level::Warning.notice(html! { (visit.say("Cannot list other processes: ", "无法得知其他进程：")) (prose(why.as_str())) }))
         }
         (table(visit.say(["Destination", "State"], ["目的地", "状态"]), destinations))
         (table(visit.say(["Consumer", "Queue", "Handling", "Messages", "Connected consumers", "Waiting for retry"], ["消费者", "队列", "处理方式", "消息数", "连接数", "暂存"]), queues))
@@ -154,9 +154,9 @@ async fn render_ordered_outboxes(visit: &Visit<'_>) -> Vec<Markup> {
         }
         for outbox in shown {
             partition_tables.push(
-                render_partitions(visit, outbox).await.unwrap_or_else(|failure| {
-                    Level::Bad.notice(prose_with_links(visit, failure.text.as_str()))
-                }),
+                render_partitions(visit, outbox)
+                    .await
+                    .unwrap_or_else(|failure| Level::Bad.notice(prose(failure.text.as_str()))),
             );
         }
     }

@@ -5,7 +5,7 @@ use consign_core::internal::printed_time;
 use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
-use super::parts::{Level, format_duration, format_number, prose_with_links, text};
+use super::parts::{Level, format_duration, format_number, prose, text};
 use super::visit::{PageError, Visit};
 use crate::access::AuthMethod;
 use crate::reply::HttpReply;
@@ -30,7 +30,7 @@ pub fn page(visit: &Visit<'_>, title: &str, content: &Markup) -> HttpReply {
 }
 
 pub fn failure(visit: &Visit<'_>, failure: &PageError) -> HttpReply {
-    let content = Level::Bad.notice(prose_with_links(visit, failure.text.as_str()));
+    let content = Level::Bad.notice(prose(failure.text.as_str()));
     HttpReply::new(
         failure.status,
         "text/html",

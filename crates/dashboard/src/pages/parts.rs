@@ -2,6 +2,7 @@
 
 use consign_core::internal::{printed_utc, shell_operand, shell_option, shell_word};
 use consign_operations::dead::LetterId;
+use consign_operations::internal::with_config_flag;
 use consign_operations::output::printable;
 use consign_store::internal::LocalTimes;
 use maud::{Markup, PreEscaped, html};
@@ -43,35 +44,14 @@ pub fn text<'t>(stored: impl Into<Option<&'t str>>) -> Markup {
 
 /// Renders a message like [`text`], with the commands and config keys in backticks as inline code. Other
 /// backticks are kept, because they may quote an identifier in SQL that an operator copies.
+///
+/// No command becomes a link, because the message may be about another service, or come from a payload.
 pub fn prose(message: &str) -> Markup {
-    with_code(message, &|_| None)
-}
-
-/// Like [`prose`], and each command links to the page that shows the same, if there is one.
-pub fn prose_with_links(visit: &Visit<'_>, message: &str) -> Markup {
-    with_code(message, &|code| {
-        let words: Vec<&str> = code.strip_prefix("consign ")?.split(' ').collect();
-        let number = words.last()?.trim_start_matches("delivery:").parse::<u64>().ok();
-        let page = match (words[0], number) {
-            ("dead", Some(number)) => format!("delivery/{number}"),
-            ("conflicts", Some(number)) => format!("conflict/{number}"),
-            (page @ ("dead" | "conflicts" | "doctor" | "reconcile"), _) => page.into(),
-            ("calls", _) => "effects".into(),
-            ("topology" | "migrate", _) => "doctor".into(),
-            ("status", _) => String::new(),
-            _ => return None,
-        };
-        Some(visit.link(&page, &[]))
-    })
-}
-
-/// Renders `message`, turning each command or config key in backticks into inline code. `link` returns the
-/// address that a piece of code links to, if any.
-fn with_code(message: &str, link: &dyn Fn(&str) -> Option<String>) -> Markup {
+    let message = with_config_flag(message);
     let is_word =
         |word: &str| !word.is_empty() && word.bytes().all(|it| it.is_ascii_lowercase() || it == b'_');
     let mut html = String::new();
-    let mut rest = message;
+    let mut rest = message.as_str();
     while let Some((before, after)) = rest.split_once('`') {
         // In a sentence, a key follows a word in lower case. In SQL, an identifier follows a keyword or a comma.
         let follows_word = before.strip_suffix(' ').and_then(|it| it.rsplit(' ').next()).is_some_and(is_word);
@@ -80,9 +60,8 @@ fn with_code(message: &str, link: &dyn Fn(&str) -> Option<String>) -> Markup {
         });
         let piece = html! {
             (text(before))
-            @match span.map(|(code, _)| (code, link(code))) {
-                Some((code, Some(link))) => a href=(link) { code { (text(code)) } },
-                Some((code, None)) => code { (text(code)) },
+            @match span {
+                Some((code, _)) => code { (text(code)) },
                 None => "`",
             }
         };
@@ -168,7 +147,7 @@ pub fn equivalent_command(visit: &Visit<'_>, words: &[&str]) -> Markup {
             None => shell_word(word),
         };
     }
-    html! { p.command { code { (line) } button type="button" data-copy hidden { (visit.say("Copy", "复制")) } } }
+    html! { p.command { code { (with_config_flag(&line)) } button type="button" data-copy hidden { (visit.say("Copy", "复制")) } } }
 }
 
 pub fn event_link(visit: &Visit<'_>, event_id: Option<&str>) -> Markup {

@@ -7,12 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::finding::Severity;
-use consign_operations::internal::{Assessment, HealthVerdict, PROBLEMS_SHOWN, RuntimeProblem, Subject};
+use consign_operations::internal::{
+    Assessment, HealthVerdict, PROBLEMS_SHOWN, RuntimeProblem, Subject, with_config_flag,
+};
 use consign_operations::output::printable;
 use maud::{Markup, html};
 use tokio::time::{Instant, timeout};
 
-use super::parts::{Level, format_number, prose_with_links, text};
+use super::parts::{Level, format_number, prose, text};
 use super::visit::Visit;
 use crate::{lock, real};
 
@@ -114,8 +116,8 @@ pub fn render(visit: &Visit<'_>, problem: &RuntimeProblem, place: Option<usize>)
     level.notice(html! {
         a href=(link(visit, page, problem)) { (value("text", &format!("{name} · {headline}"))) }
         @if let Some(cause) = &problem.cause { span.cause.quiet { (value("cause", cause)) } }
-        @if let Some(fix) = &problem.fix { span.cause.quiet { (prose_with_links(visit, fix)) } }
-        @if let Some(command) = &problem.command { span.cause { code { (value("command", command)) } } }
+        @if let Some(fix) = &problem.fix { span.cause.quiet { (prose(fix)) } }
+        @if let Some(command) = &problem.command { span.cause { code { (value("command", &with_config_flag(command))) } } }
     })
 }
 

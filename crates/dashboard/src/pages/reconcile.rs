@@ -12,8 +12,8 @@ use hyper::header::REFRESH;
 use maud::{Markup, html};
 
 use super::parts::{
-    Level, ROWS, actions, date, equivalent_command, event_link, format_number, prose_with_links, search_link,
-    table, text,
+    Level, ROWS, actions, date, equivalent_command, event_link, format_number, prose, search_link, table,
+    text,
 };
 use super::visit::{PageResult, Visit};
 use super::{frame, problems, verification};
@@ -65,7 +65,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         @match &state {
             RunState::Idle => {},
             RunState::Running(line) => (Level::Warning.notice(html! { (visit.say("Reconciliation is running. ", "正在对账。")) (line) })),
-            RunState::Failed(why) => (Level::Bad.notice(prose_with_links(visit, why.as_str()))),
+            RunState::Failed(why) => (Level::Bad.notice(prose(why.as_str()))),
         }
         (render_runs(visit, &last_runs))
         @if !is_running && !last_runs.is_empty() {
@@ -112,10 +112,7 @@ async fn show_check(visit: &Visit<'_>, check: &str) -> PageResult {
             search_link(visit, Some(found.key.as_str()).filter(|key| !key.is_empty())),
             event_link(visit, found.event_id.as_deref()),
             text(found.place.as_deref()),
-            prose_with_links(
-                visit,
-                if shows_values { visit.contents().of(&found.detail) } else { &found.detail },
-            ),
+            prose(if shows_values { visit.contents().of(&found.detail) } else { &found.detail }),
             date(found.first_seen_at.as_deref()),
         ]
     });
@@ -155,12 +152,12 @@ fn render_runs(visit: &Visit<'_>, runs: &[ShownRun]) -> Markup {
         let check = check.as_str();
         let run = run.as_ref();
         let warning = |label: &str, row: &DiscrepancyRecord| {
-            Level::Warning.mark(html! { (label) (prose_with_links(visit, row.detail.as_str())) })
+            Level::Warning.mark(html! { (label) (prose(row.detail.as_str())) })
         };
         let outcome = run.map(|run| run.outcome.as_ref());
         let result = match outcome {
             None => Level::Warning.mark(visit.say("never run", "从未运行")),
-            Some(Err(why)) => Level::Bad.mark(prose_with_links(visit, why.as_str())),
+            Some(Err(why)) => Level::Bad.mark(prose(why.as_str())),
             Some(Ok(counts)) if counts.discrepancies() > 0 => {
                 Level::Bad.mark(visit.say("discrepancies", "有差异"))
             }

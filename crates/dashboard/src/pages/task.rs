@@ -11,7 +11,7 @@ use hyper::header::REFRESH;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Level, letter_link, prose_with_links, table, text};
+use super::parts::{Level, letter_link, prose, table, text};
 use super::visit::{PageError, PageResult, Visit};
 use crate::bulk::{Task, TaskEnd};
 use crate::lock;
@@ -63,7 +63,7 @@ pub fn show(visit: &Visit<'_>) -> PageResult {
     let lines = lock(&task.lines).clone();
     let rows = lines.iter().rev().map(|(id, result)| match result {
         Ok(meaning) => [letter_link(visit, id), Level::Good.mark(format!("{}: {meaning}", task.verb.done()))],
-        Err(why) => [letter_link(visit, id), Level::Warning.mark(prose_with_links(visit, why.as_str()))],
+        Err(why) => [letter_link(visit, id), Level::Warning.mark(prose(why.as_str()))],
     });
     let content = html! {
         p { progress value=(lines.len()) max=(task.letters.len()) {} " " (lines.len()) " / " (task.letters.len()) }
@@ -106,7 +106,7 @@ fn render_result(visit: &Visit<'_>, end: &TaskEnd, refused: usize, total: usize)
             (letter_link(visit, id))
             (visit.say(" has not been processed: it is still failing, or no relay or consumer is running.", " 尚未通过：它仍被拒绝，或没有进程在处理它。"))
         },
-        TaskEnd::Failed(why) => prose_with_links(visit, why.as_str()),
+        TaskEnd::Failed(why) => prose(why.as_str()),
     };
     Level::Bad
         .notice(html! { (visit.say("Stopped. The remaining dead letters are unchanged. ", "已停止，其余未作改动。")) (why) })

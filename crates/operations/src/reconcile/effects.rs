@@ -37,6 +37,7 @@ use super::superseded::SupersededFilter;
 use super::walk::{AgeWindow, Segment, events_kept};
 use super::{Reconciler, key};
 use crate::external::DeadQueue;
+use crate::owner::Owner;
 use crate::places::outbox_header;
 use crate::places::{QueueInfo, Receiver, Sender};
 use crate::reach::{self, Reach};
@@ -76,7 +77,8 @@ pub async fn check(
     let grace = run.options.grace;
     // A retention of zero excuses every marker without an event.
     let kept = if has_other_producers { Some(Duration::ZERO) } else { events_kept(&senders) };
-    let markers = [marker_scan(receiver, AgeWindow { grace, kept }, scope.since).await?];
+    let markers = marker_scan(receiver, AgeWindow { grace, kept }, scope.since).await;
+    let markers = [markers.map_err(|error| recipient.owner.error(error))?];
     let window = AgeWindow { grace, kept: receiver.config.inbox.retention };
     let events: Vec<Segment> = senders
         .iter()
@@ -84,8 +86,10 @@ pub async fn check(
         .collect::<anyhow::Result<_>>()?;
 
     // Scan markers first. Each marker's event was committed earlier, so the second scan cannot miss it.
-    let right = run.walk(&format!("{name}, markers"), &markers, folder.inner("right")?).await?;
-    let left = run.walk(&format!("{name}, events"), &events, folder.inner("left")?).await?;
+    let right = run.walk(&format!("{name}, markers"), &markers, folder.inner("right")?).await;
+    let right = right.map_err(|error| recipient.owner.error(error))?;
+    let left = run.walk(&format!("{name}, events"), &events, folder.inner("left")?).await;
+    let left = left.map_err(|error| sole_owner(run, &senders).error(error))?;
 
     // The application owns a source table, and may delete sent rows at any time.
     let has_source_table = senders.iter().any(|(_, sender)| sender.outbox.append_only.is_some());
@@ -94,6 +98,12 @@ pub async fn check(
     consign_failpoint::pass("reconcile.after_compare");
     recheck(run, recipient, receiver, folder, &mut outcome).await?;
     Ok(outcome)
+}
+
+/// Returns the service that has all these outboxes, or else this one. A failed scan does not name its outbox.
+fn sole_owner(run: &Reconciler<'_>, senders: &[(usize, &Sender)]) -> Owner {
+    let mut owners = senders.iter().map(|(_, sender)| run.places.owner(&sender.name));
+    owners.next().filter(|first| owners.all(|owner| owner == *first)).unwrap_or_default()
 }
 
 /// Returns the query for these columns of the consumer's markers.

@@ -20,6 +20,7 @@ use consign_core::event::Event;
 use consign_core::internal::{OUTBOX_HEADER, push_id};
 use consign_store::Inbox;
 
+use crate::owner::Owner;
 use crate::places::{Answer, HandlerInbox, Places, Receiver, Sender, outbox_header};
 use crate::reach::{self, Reach};
 
@@ -32,6 +33,7 @@ pub(crate) struct Recipient {
     pub name: String,
     /// The name of the check that covers this recipient, which is the consumer's.
     pub check: String,
+    pub owner: Owner,
     role: RecipientRole,
     /// Events that were created earlier, in Unix microseconds, need no record.
     pub since: Option<i64>,
@@ -69,6 +71,7 @@ impl Recipient {
         let recipient = |name: String, check: &String, role| Self {
             name,
             check: check.clone(),
+            owner: places.owner(check),
             role,
             since: places.config.reconcile.since.get(check).copied(),
         };

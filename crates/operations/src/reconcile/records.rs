@@ -109,7 +109,7 @@ impl Recipient {
                 "check that `consign migrate` has run, and that the account has SELECT on the marker table"
             };
             NotVerified {
-                reason: format!("cannot read the consumer's records: {error}; {remedy}"),
+                reason: self.owner.advice(&format!("cannot read the consumer's records: {error}; {remedy}")),
                 is_failure: true,
             }
         })?;

@@ -19,9 +19,10 @@ use consign_store::internal::has_ignored_row;
 use consign_store::retention::OnSent;
 use futures_util::future::join_all;
 
-use super::report::{Evidence, Handoff, Reason, Report, TraceLines};
+use super::links::LinkedReport;
+use super::report::{Evidence, Handoff, Reason, TraceLines};
 use super::{ATTEMPTS_MAX, LocatedEvent, Tracer, judge};
-use crate::places::{Answer, QueryError, Sender, query};
+use crate::places::{Answer, Places, QueryError, Sender, query};
 
 /// The result of looking for an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,15 +52,15 @@ impl FailedLookups {
         self.0.is_empty()
     }
 
-    pub fn report(&self, lines: &mut TraceLines<'_>) {
+    pub fn report(&self, places: &Places, lines: &mut TraceLines<'_>) {
         for (outbox, failure) in &self.0 {
-            lines.failure((Handoff::Intent, outbox), failure);
+            lines.with_owner(places.owner(outbox)).failure((Handoff::Intent, outbox), failure);
         }
     }
 }
 
 /// Traces the event that pushes a message.
-pub async fn trace_push(tracer: Tracer<'_>, report: &mut Report, id: &str) {
+pub async fn trace_push(tracer: Tracer<'_>, report: &mut LinkedReport, id: &str) {
     if Box::pin(trace_without_key(tracer, report, id)).await == EventLookup::Absent {
         let why = "the row was deleted, or the table gave it a number as its id";
         TraceLines::of(id, report).unknown((Handoff::Intent, "outbox"), Reason::RowGone, why);
@@ -68,7 +69,7 @@ pub async fn trace_push(tracer: Tracer<'_>, report: &mut Report, id: &str) {
 
 /// Like [`trace_event`], for a caller that has no business key. If the row is gone, it also reports that the
 /// consumers cannot be checked.
-pub async fn trace_without_key(tracer: Tracer<'_>, report: &mut Report, text: &str) -> EventLookup {
+pub async fn trace_without_key(tracer: Tracer<'_>, report: &mut LinkedReport, text: &str) -> EventLookup {
     let lookup = trace_event(tracer, report, text).await;
     if lookup == EventLookup::RowGone {
         let why = "the payload was deleted with the row, so the consumers' business keys cannot be computed";
@@ -78,7 +79,7 @@ pub async fn trace_without_key(tracer: Tracer<'_>, report: &mut Report, text: &s
 }
 
 /// Traces the event with this id, and reports each lookup that fails.
-pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) -> EventLookup {
+pub async fn trace_event(tracer: Tracer<'_>, report: &mut LinkedReport, text: &str) -> EventLookup {
     // A search can find a pushed event both directly and through its original.
     if report.facts.iter().any(|fact| fact.event == text && fact.evidence == Evidence::Recorded) {
         return EventLookup::Traced;
@@ -114,14 +115,14 @@ pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) ->
     } else {
         None
     };
-    failures.report(&mut TraceLines::of(text, report));
+    failures.report(tracer.places, &mut TraceLines::of(text, report));
     found.unwrap_or(if failures.is_empty() { EventLookup::Absent } else { EventLookup::Failed })
 }
 
 /// Traces an event that is in a source table whose sent rows are deleted. Returns whether one has it.
 async fn by_waiting_row(
     tracer: Tracer<'_>,
-    report: &mut Report,
+    report: &mut LinkedReport,
     failures: &mut FailedLookups,
     id: &str,
 ) -> bool {
@@ -129,7 +130,7 @@ async fn by_waiting_row(
         let (Ok(store), Some(table)) = (store, outbox.deleting_source()) else { continue };
         let source = store.intake(table.clone());
         let table = &table.table;
-        let mut lines = TraceLines::of(id, report);
+        let mut lines = TraceLines::about(tracer.places.owner(name), id, report);
         let why = query(async {
             if !source.is_waiting(id).await? {
                 let why = "the row is not pending, so relays ignore it: give it a value of `pending` in [outbox.source]";
@@ -171,7 +172,7 @@ async fn by_waiting_row(
 /// Traces an event whose row was deleted but whose attempts or call result remain. Returns `None` if none do.
 async fn by_remaining_records(
     tracer: Tracer<'_>,
-    report: &mut Report,
+    report: &mut LinkedReport,
     failures: &mut FailedLookups,
     id: &EventId,
 ) -> Option<EventLookup> {
@@ -200,7 +201,7 @@ async fn by_remaining_records(
             continue;
         }
 
-        let mut lines = TraceLines::of(id.as_str(), report);
+        let mut lines = TraceLines::about(tracer.places.owner(name), id.as_str(), report);
         let why = format!("the event's row was deleted: {}", deletion(outbox));
         lines.unknown((Handoff::Intent, name), Reason::RowGone, &why);
         judge::attempts(&mut lines, judge::TracedDestination::Unnamed, &attempts);

@@ -19,6 +19,7 @@ use consign_store::internal::{REPLACED, ScheduledBlocker, is_provisional};
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
 
 use super::Contents;
+use super::links::LinkTarget;
 use super::marker_age::EventAge;
 use super::report::{Evidence, Handoff, Reason, TraceLines};
 use crate::places::{Answer, QueueInfo};
@@ -33,6 +34,12 @@ pub const BY_CURRENT_ROUTES: &str = "; the destination's name comes from the cur
 
 /// Describes a publish whose confirmation was not logged.
 pub const ONLY_STATUS: &str = "the status is SENT, which is only set after a confirmation";
+
+/// A kind of record: the command that shows one if its id is appended, and the link for that id.
+type RecordKind = (&'static str, fn(i64) -> LinkTarget);
+
+const CONFLICT: RecordKind = ("consign conflicts show ", LinkTarget::Conflict);
+const DEAD_DELIVERY: RecordKind = ("consign dead show delivery:", LinkTarget::DeadDelivery);
 
 /// Whether the event has reached the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -291,6 +298,9 @@ fn status_line(
         other => (Evidence::Missing, None, format!("the status is {other:?}, which relays ignore")),
     };
     lines.fact((Handoff::Broker, destination.name()), evidence, at, text);
+    if traced.status == "DEAD" {
+        lines.link(LinkTarget::DeadLetters);
+    }
 }
 
 /// Returns whether to query the consumer's queue, because its database has no record of a sent event.
@@ -324,7 +334,7 @@ pub fn effect(
     let at = found.applied_at.as_ref();
 
     if found.marker.is_some() && !found.dated {
-        let why = "the marker table has no column applied_at";
+        let why = "the marker table has no column applied_at, which `consign migrate` adds";
         lines.gap(format!("when {} applied the event", to.name), Reason::Undated, why);
     }
 
@@ -340,13 +350,14 @@ pub fn effect(
             lines.fact(stage, Evidence::Missing, at, format!("{key} was {PARTLY_APPLIED}"));
         }
         ConsumerState::Duplicate(first) => {
-            let first = first.unwrap_or("an unknown event");
-            let text = format!("a duplicate of {first}, which applied {key} with the same content{shown}");
+            let name = first.unwrap_or("an unknown event");
+            let text = format!("a duplicate of {name}, which applied {key} with the same content{shown}");
             lines.fact(stage, Evidence::Proved, at, text);
+            lines.link_event(first);
         }
         ConsumerState::Conflict(record) if found.marker.is_none() && resolution_of(found).is_none() => {
             let text = format!("a conflict: another operation was applied with the version of {key}");
-            report_with_resolution(lines, stage, record, &text, "conflicts show");
+            report_with_resolution(lines, stage, record, &text, CONFLICT);
         }
         ConsumerState::Conflict(record) => {
             let first = found.marker.as_ref().and_then(|marker| marker.event_id.as_deref());
@@ -354,7 +365,8 @@ pub fn effect(
                 "a conflict: {key} was applied by {} with content that differs from {content}",
                 first.unwrap_or("an unknown event")
             );
-            report_with_resolution(lines, stage, record, &text, "conflicts show");
+            report_with_resolution(lines, stage, record, &text, CONFLICT);
+            lines.link_event(first);
         }
         ConsumerState::OtherComparison(version) => {
             let why =
@@ -372,7 +384,7 @@ pub fn effect(
         ConsumerState::Dead(record) => {
             let reason = record.reason.as_deref().unwrap_or_default();
             let text = format!("the message was dead-lettered: {reason}");
-            report_with_resolution(lines, stage, Some(record), &text, "dead show delivery:");
+            report_with_resolution(lines, stage, Some(record), &text, DEAD_DELIVERY);
         }
         ConsumerState::Stale => {
             let guard = operation.and_then(|operation| operation.guard.as_ref());
@@ -466,7 +478,7 @@ fn report_with_resolution(
     stage: (Handoff, &str),
     record: Option<&TracedRecord>,
     text: &str,
-    command: &str,
+    (command, target): RecordKind,
 ) {
     let at = record.and_then(|record| record.last_seen_at.as_ref());
     if let Some(resolution) = record.and_then(|record| record.resolution.as_ref()) {
@@ -477,10 +489,12 @@ fn report_with_resolution(
             format!("{text}; resolved by an operator: {resolution}"),
         );
     }
-    let space = if command.ends_with(':') { "" } else { " " };
     let id = record.and_then(|record| record.id);
-    let see = id.map(|id| format!("; see `consign {command}{space}{id}`")).unwrap_or_default();
+    let see = id.map(|id| format!("; see `{command}{id}`")).unwrap_or_default();
     lines.fact(stage, Evidence::Missing, at, format!("{text}{see}"));
+    if let Some(id) = id {
+        lines.link(target(id));
+    }
 }
 
 /// Reports what the queue shows about a message of which the consumer has no record.

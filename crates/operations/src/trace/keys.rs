@@ -13,11 +13,13 @@ use futures_util::future::{join, join_all};
 
 use super::judge::PARTLY_APPLIED;
 use super::report::{Evidence, Handoff, TraceLines};
+use crate::owner::Owner;
 use crate::places::{Answer, Places};
 
 /// The records of one key under one consumer name.
 pub struct RecordsOfKey<'p> {
     pub name: &'p str,
+    pub owner: Owner,
     pub config: &'p Config,
     /// Whether these are the records of the consumer's handler, whose name ends in `:pushed`.
     pub is_of_handler: bool,
@@ -32,6 +34,7 @@ pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<RecordsOfKey<'p>>
     let of_consumers = places.receivers.iter().map(|receiver| async move {
         RecordsOfKey {
             name: &receiver.name,
+            owner: places.owner(&receiver.name),
             config: &receiver.config,
             is_of_handler: false,
             is_direct: false,
@@ -42,6 +45,7 @@ pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<RecordsOfKey<'p>>
     let of_handlers = places.handlers.iter().map(|handler| async move {
         RecordsOfKey {
             name: &handler.name,
+            owner: places.owner(&handler.name),
             config: &handler.config,
             is_of_handler: true,
             is_direct: handler.is_direct,

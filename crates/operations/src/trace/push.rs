@@ -15,6 +15,7 @@ use consign_store::trace::TracedDelivery;
 
 use super::handler::{HandlerRecord, find_record};
 use super::judge::{ConsumerState, Journey, PARTLY_APPLIED, state_of};
+use super::links::LinkTarget;
 use super::marker_age::{self, EventAge};
 use super::report::{Evidence, Handoff, Reason, TraceLines};
 use crate::places::{self, Places, Receiver, Sender, query};
@@ -33,10 +34,10 @@ pub async fn report(
     else {
         return false;
     };
-    let duplicate = match state_of(found, Some(operation), journey.event_id) {
-        ConsumerState::Applied | ConsumerState::Replaced => String::new(),
+    let (duplicate, first) = match state_of(found, Some(operation), journey.event_id) {
+        ConsumerState::Applied | ConsumerState::Replaced => (String::new(), None),
         ConsumerState::Duplicate(first) => {
-            format!("a duplicate of {}: ", first.unwrap_or("an unknown event"))
+            (format!("a duplicate of {}: ", first.unwrap_or("an unknown event")), first)
         }
         _ => return false,
     };
@@ -44,6 +45,8 @@ pub async fn report(
     let key = &operation.key;
     let stored = format!("{duplicate}{key} was stored as event {id}, which a relay pushes to {destination}");
     lines.fact(here, Evidence::Recorded, found.applied_at.as_ref(), stored);
+    lines.link_event(first);
+    lines.link_event(Some(id));
 
     let state = match &sender.store {
         Ok(outbox) => query(read_state(outbox, id)).await,
@@ -81,6 +84,9 @@ pub async fn report(
                 _ => (Evidence::Missing, format!("is not applied yet: the push is waiting{error}")),
             };
             lines.fact(here, evidence, sent_at.as_ref(), format!("{key} {text}"));
+            if status == "DEAD" {
+                lines.link(LinkTarget::DeadLetters);
+            }
         }
         Ok(None) => {
             let why = "the push is not found: its row was deleted, or the table gave it a number as its id";

@@ -7,10 +7,12 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+use super::links::{LinkTarget, LinkedReport, RecordLink};
 use super::verdict::TraceVerdict;
 use crate::internal::is_failed_lookup;
 use crate::output::Table;
 use crate::output::wrap::wrap;
+use crate::owner::Owner;
 use crate::places::QueryError;
 
 /// A step on an event's path.
@@ -158,7 +160,8 @@ impl Reason {
         }
     }
 
-    /// Returns advice on how to get the missing information, now or in future.
+    /// Returns advice on how to get the missing information, now or in future. It has no command, because the
+    /// gap may be in another service.
     pub const fn advice(self) -> &'static str {
         match self {
             Self::Unavailable => {
@@ -166,7 +169,7 @@ impl Reason {
             }
             Self::TimedOut => "trace again when the server is less busy",
             Self::BadSchema => {
-                "run `consign migrate`, map the names in the config, or let the account read the table"
+                "migrate that database, map the names in its config, or let the account read the table"
             }
             Self::RowGone => {
                 "trace the business key to find the markers; retention_days and on_sent in [[outbox]] set \
@@ -176,7 +179,7 @@ impl Reason {
             Self::MarkerGone => {
                 "check the business tables; retention_days in [inbox] sets how long markers are kept"
             }
-            Self::Undated => "run `consign migrate`, which adds applied_at for later markers",
+            Self::Undated => "add that column, so that later markers have a time",
             Self::OtherComparison => "add that version to the consumer's compare_history",
             Self::Unbound => "add the queue's bindings to the config, or look them up in the broker",
             Self::Undeclared => {
@@ -284,12 +287,35 @@ fn format_steps(facts: &[Fact]) -> String {
 #[derive(Debug)]
 pub(crate) struct TraceLines<'r> {
     event: String,
-    report: &'r mut Report,
+    /// The service that the lines are about. Their commands get its config.
+    owner: Owner,
+    linked: &'r mut LinkedReport,
 }
 
 impl<'r> TraceLines<'r> {
-    pub fn of(event: impl Into<String>, report: &'r mut Report) -> Self {
-        Self { event: event.into(), report }
+    pub fn of(event: impl Into<String>, linked: &'r mut LinkedReport) -> Self {
+        Self::about(Owner::default(), event, linked)
+    }
+
+    pub fn about(owner: Owner, event: impl Into<String>, linked: &'r mut LinkedReport) -> Self {
+        Self { event: event.into(), owner, linked }
+    }
+
+    /// Returns a writer for the same event, whose lines are about this service.
+    pub fn with_owner(&mut self, owner: Owner) -> TraceLines<'_> {
+        TraceLines { event: self.event.clone(), owner, linked: self.linked }
+    }
+
+    /// Links the last fact to a record.
+    pub fn link(&mut self, target: LinkTarget) {
+        self.linked.link_last_fact(RecordLink { owner: self.owner.clone(), target });
+    }
+
+    /// Links the last fact to another event, if its id is known.
+    pub fn link_event(&mut self, id: Option<&str>) {
+        if let Some(id) = id {
+            self.link(LinkTarget::Event(id.into()));
+        }
     }
 
     /// Adds a line about the step `handoff` at `place`.
@@ -300,13 +326,13 @@ impl<'r> TraceLines<'r> {
         at: Option<&String>,
         text: impl Into<String>,
     ) {
-        self.report.facts.push(Fact {
+        self.linked.report.facts.push(Fact {
             event: self.event.clone(),
             handoff,
             place: place.into(),
             evidence,
             at: at.cloned(),
-            text: text.into(),
+            text: self.owner.advice(&text.into()),
         });
     }
 
@@ -319,28 +345,31 @@ impl<'r> TraceLines<'r> {
     /// Records a lookup that failed, unless an earlier lookup of the step has failed in the same way.
     pub fn failure(&mut self, (handoff, place): (Handoff, &str), failure: &QueryError) {
         let step = describe_step(handoff, place);
-        let is_same = |gap: &Gap| gap.event == self.event && gap.what == step && gap.why == failure.text;
-        if !self.report.unknown.iter().any(is_same) {
+        let why = self.owner.advice(&failure.text);
+        let is_same = |gap: &Gap| gap.event == self.event && gap.what == step && gap.why == why;
+        if !self.linked.report.unknown.iter().any(is_same) {
             self.unknown((handoff, place), failure.reason, &failure.text);
         }
     }
 
     /// Removes the event's gaps with this reason, because later evidence has made them irrelevant.
     pub fn withdraw(&mut self, reason: Reason) {
-        self.report.unknown.retain(|gap| gap.event != self.event || gap.reason != reason);
+        self.linked.report.unknown.retain(|gap| gap.event != self.event || gap.reason != reason);
     }
 
     /// Records a detail that cannot be determined, unless it is already recorded.
     pub fn gap(&mut self, what: impl Into<String>, reason: Reason, why: impl Into<String>) {
-        let gap = Gap { event: self.event.clone(), what: what.into(), reason, why: why.into() };
-        if !self.report.unknown.contains(&gap) {
-            self.report.unknown.push(gap);
+        let why = self.owner.advice(&why.into());
+        let gap = Gap { event: self.event.clone(), what: what.into(), reason, why };
+        if !self.linked.report.unknown.contains(&gap) {
+            self.linked.report.unknown.push(gap);
         }
     }
 
     /// Returns whether a fact about the event already contains `text`.
     pub fn mention(&self, text: &str) -> bool {
-        self.report.facts.iter().any(|fact| fact.event == self.event && fact.text.contains(text))
+        let text = self.owner.advice(text);
+        self.linked.facts.iter().any(|fact| fact.event == self.event && fact.text.contains(&text))
     }
 }
 
@@ -353,7 +382,7 @@ mod tests {
     #[test]
     fn only_what_is_missing_or_unknown_leaves_an_event_unfinished() {
         let done = |evidence| {
-            let mut report = Report::default();
+            let mut report = LinkedReport::default();
             let mut lines = TraceLines::of("e-1", &mut report);
             lines.fact(HERE, Evidence::Proved, None, "");
             lines.fact(HERE, evidence, None, "");
@@ -368,7 +397,7 @@ mod tests {
 
     #[test]
     fn stored_texts_can_neither_forge_lines_nor_drive_a_terminal() {
-        let mut report = Report::default();
+        let mut report = LinkedReport::default();
         let forged = "e\nintent  proved\u{1b}[2J";
         let mut lines = TraceLines::of(forged, &mut report);
         lines.unknown(HERE, Reason::Unavailable, forged);

@@ -14,9 +14,10 @@ use futures_util::future::join_all;
 
 use super::by_id::{EventLookup, FailedLookups, days, deletion, trace_event, trace_without_key};
 use super::keys::{self, RecordsOfKey};
-use super::report::{Evidence, Handoff, Reason, Report, TraceLines};
+use super::links::{LinkTarget, LinkedReport};
+use super::report::{Evidence, Handoff, Reason, TraceLines};
 use super::{Tracer, markers_kept};
-use crate::places::{Answer, Sender, query};
+use crate::places::{Answer, Places, Sender, query};
 
 /// Maximum number of events traced per aggregate or key, newest first.
 const EVENTS_MAX: u32 = 20;
@@ -25,10 +26,10 @@ const EVENTS_MAX: u32 = 20;
 pub const DUE_BEFORE: &str = "events due before ";
 
 /// Traces the newest events of an aggregate.
-pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &str) {
+pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut LinkedReport, aggregate: &str) {
     let search = OutboxSearch::run(tracer, Sought::Aggregate(aggregate)).await;
     search.report_limits(&mut TraceLines::of(aggregate, report));
-    search.failures.report(&mut TraceLines::of(aggregate, report));
+    search.failures.report(tracer.places, &mut TraceLines::of(aggregate, report));
     for event_id in search.events() {
         let lookup = trace_without_key(tracer, report, event_id).await;
         if lookup != EventLookup::Traced {
@@ -39,7 +40,7 @@ pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &s
 
 /// Traces the event with the id `text`. If there is none, treats `text` as a business key, and traces every
 /// event that a marker, a conflict or an outbox row connects with it.
-pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
+pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut LinkedReport, text: &str) {
     // Also accept the forms that `consign dead list` prints: outbox:EVENT_ID and outbox/NAME:EVENT_ID.
     let letter = text.split_once(':').filter(|(side, _)| side.split('/').next() == Some("outbox"));
     let mut is_id_absent = true;
@@ -60,10 +61,10 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
 
     let lines = &mut TraceLines::of(text, report);
     report_markers_without_event(lines, text, &key_records);
-    search.failures.report(lines);
+    search.failures.report(tracer.places, lines);
     for keyed in &key_records {
         if let Err(failure) = &keyed.answer {
-            lines.failure((Handoff::Effect, &keyed.place()), failure);
+            lines.with_owner(keyed.owner.clone()).failure((Handoff::Effect, &keyed.place()), failure);
         }
     }
     if events.is_empty() {
@@ -95,7 +96,7 @@ fn distinct_events(key_records: &[RecordsOfKey<'_>], in_outboxes: &[&str]) -> Ve
 /// Traces an event. If it has no row, the records of its key show its effects.
 async fn trace_with_key(
     tracer: Tracer<'_>,
-    report: &mut Report,
+    report: &mut LinkedReport,
     event_id: &str,
     key: &str,
     key_records: &[RecordsOfKey<'_>],
@@ -113,7 +114,7 @@ async fn trace_with_key(
 
 /// Reports an event that appears only in markers and conflicts.
 fn report_without_row(
-    report: &mut Report,
+    report: &mut LinkedReport,
     event_id: &str,
     lookup: EventLookup,
     key: &str,
@@ -127,12 +128,14 @@ fn report_without_row(
     for keyed in key_records.iter().filter(|keyed| !keyed.is_of_handler) {
         let Ok(KeyRecords { traced: found, .. }) = &keyed.answer else { continue };
         let here = (Handoff::Effect, keyed.name);
+        let mut lines = lines.with_owner(keyed.owner.clone());
         if found.event_id.as_deref() == Some(event_id) {
             keyed.report_marker(&mut lines, key, " by this event");
         } else if found.conflicting.iter().any(|id| id == event_id) {
             let text =
                 format!("a conflict: {key} was applied with different content; see `consign conflicts list`");
             lines.fact(here, Evidence::Missing, None, text);
+            lines.link(LinkTarget::Conflicts);
         }
     }
 }
@@ -159,12 +162,18 @@ fn report_absent_key(lines: &mut TraceLines<'_>, key_records: &[RecordsOfKey<'_>
             "no marker and no conflict has this key; `consign purge --markers` deletes markers after {}",
             days(markers_kept(keyed.config))
         );
-        lines.fact((Handoff::Effect, keyed.name), Evidence::Missing, None, text);
+        lines.with_owner(keyed.owner.clone()).fact(
+            (Handoff::Effect, keyed.name),
+            Evidence::Missing,
+            None,
+            text,
+        );
     }
 }
 
 /// The answers of all outboxes to one search.
 struct OutboxSearch<'a> {
+    places: &'a Places,
     sought: Sought<'a>,
     depth: u32,
     answers: Vec<(&'a Sender, Searched)>,
@@ -180,7 +189,8 @@ impl<'a> OutboxSearch<'a> {
             };
             (sender, answer)
         });
-        let mut search = Self { sought, depth, answers: Vec::new(), failures: FailedLookups::default() };
+        let mut search =
+            Self { places, sought, depth, answers: Vec::new(), failures: FailedLookups::default() };
         for (sender, answer) in join_all(queries).await {
             match answer {
                 Ok(found) => search.answers.push((sender, found)),
@@ -204,6 +214,7 @@ impl<'a> OutboxSearch<'a> {
 
         for (sender, found) in &self.answers {
             let here = (Handoff::Intent, sender.name.as_str());
+            let mut lines = lines.with_owner(self.places.owner(&sender.name));
             if found.events.is_empty() {
                 let text = format!("no row has this {what}; {}", deletion(&sender.outbox));
                 if sender.outbox.append_only.is_some() {

@@ -70,10 +70,7 @@ pub fn print(
         print_repairs(repairs)?;
         for (service, commands) in commands {
             let service = output::printable(service);
-            output::print(format_args!(
-                "\nRun this with the config of {service}:\n  {}\n",
-                commands.join("\n  ")
-            ))?;
+            output::print(format_args!("\nRun this in service {service}:\n  {}\n", commands.join("\n  ")))?;
         }
     }
 

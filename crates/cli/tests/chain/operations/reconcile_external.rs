@@ -162,13 +162,13 @@ async fn an_event_of_another_service_gets_the_command_that_replays_it_there() {
 
     let plan = run_command(&["reconcile", "--repair", "--yes"], &deployment.config);
 
-    plan.assert_stdout(3, &["1 held (other-service)", "config of shop:"]);
+    plan.assert_stdout(3, &["1 held (other-service)", "in service shop:"]);
     assert_eq!(deployment.count_status("NEW").await, 0);
     let command = plan.stdout.lines().last().unwrap();
-    assert_contains(command, &["consign replay", "--id 'a;b'"]);
+    assert_contains(command, &["consign replay --config", shop.to_str().unwrap(), "--id 'a;b'"]);
     let arguments: Vec<&str> =
         command.split_whitespace().skip(1).map(|word| word.trim_matches('\'')).collect();
-    run_command(&arguments, &shop).assert_success();
+    crate::harness::command::run_without_config(&arguments).assert_success();
     assert_eq!(deployment.count_status("NEW").await, 1);
 }
 

@@ -35,7 +35,7 @@ async fn filters_and_searches_find_exactly_the_matching_rows(deployment: Deploym
         ("/events?from=2026-02-30", "", "is not a time"),
         ("/events?error=%00", "", "no NUL character"),
         (&format!("/search?q={}", "x".repeat(1025)), "", "at most 1024 characters"),
-        ("/dead?type=Refunded", "e-3 1", "<a href=\"/doctor\"><code>consign doctor"),
+        ("/dead?type=Refunded", "e-3 1", "see <code>consign doctor"),
         ("/dead?destination=points-award&key=k&from=1h", "1", "cause: 1<"),
         ("/dead?destination=bank", "e-3", "required for: Discard"),
         ("/dead?error=%25&to=30d", "e-2", "cause: 1<"),

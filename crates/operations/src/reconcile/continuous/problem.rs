@@ -78,7 +78,7 @@ impl VerificationReport {
         };
         if let Some(queue) = &self.missing_queue {
             let text = format!("queue {queue} has vanished from the broker, with its messages");
-            add(Kind::QueueMissing, text, Some("consign topology apply"));
+            add(Kind::QueueMissing, text, Some(&self.owner.command("consign topology apply")));
         }
         for (kind, lost, class) in
             [(Kind::Missing, self.missing, "missing"), (Kind::Overdue, self.overdue, "overdue")]
@@ -199,6 +199,17 @@ mod tests {
         let report = VerificationReport { is_external: true, unmatched: 3, ..VerificationReport::default() };
 
         assert!(matches!(&report.problems()[..], [note] if note.text.contains("`events`")));
+    }
+
+    #[test]
+    fn a_vanished_queue_is_created_with_the_config_of_its_service() {
+        let report = VerificationReport {
+            owner: crate::owner::tests::points(Some("p.toml")),
+            missing_queue: Some("awards".into()),
+            ..VerificationReport::default()
+        };
+
+        assert_eq!(report.problems()[0].command.as_deref(), Some("consign topology apply --config p.toml"));
     }
 
     #[test]

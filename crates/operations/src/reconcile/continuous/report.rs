@@ -18,6 +18,7 @@ use serde::{Serialize, Serializer};
 use super::problem::UnverifiedCause;
 use super::queue::QueueReadError;
 use super::stored::Stored;
+use crate::owner::Owner;
 use crate::places;
 use crate::reconcile::records::KEEPS_NO_RECORDS;
 
@@ -75,6 +76,8 @@ pub struct VerificationReport {
     /// Like `verified_until`, but also for an idle consumer, and for one that has only losses.
     #[serde(serialize_with = "as_rfc3339")]
     pub checked_until: Option<Duration>,
+    #[serde(skip)]
+    pub owner: Owner,
     /// How long the consumer may take by its config. It is unlimited during a pause.
     #[serde(skip)]
     pub(super) expected_wait: Duration,
@@ -182,7 +185,21 @@ impl VerificationReport {
                 report.cause = Some(UnverifiedCause::Failure);
             }
         }
+        for report in &mut reports {
+            report.set_owner(Owner::of(config, &report.consumer));
+        }
         (reports, failure)
+    }
+
+    /// Also addresses the advice about the consumer's queue to the owner. A failed query may be that of any service,
+    /// and the verification itself runs in this one.
+    fn set_owner(&mut self, owner: Owner) {
+        let is_about_consumer =
+            self.cause != Some(UnverifiedCause::Failure) && self.reason.as_deref() != Some(NO_PROCESS);
+        for text in self.reason.iter_mut().filter(|_| is_about_consumer).chain(&mut self.advice) {
+            *text = owner.advice(text);
+        }
+        self.owner = owner;
     }
 
     /// Returns a few words for the consumer's row in a table.
@@ -321,6 +338,7 @@ impl Stored {
             is_external: false,
             missing_queue: self.missing_queue.clone(),
             checked_until: summary.verified_until.filter(|_| shows_progress),
+            owner: Owner::default(),
             expected_wait: if self.is_paused { Duration::MAX } else { self.processing_time },
             cause,
             has_unmarked_pushes: self.has_unmarked_pushes,

@@ -24,6 +24,7 @@ use tokio::time::Instant;
 use super::order::{EventRank, LaterEvents};
 use super::{LostGroup, Repair, SCAN_ROWS, groups, journal};
 use crate::changes::crossing::ConsumerChanges;
+use crate::owner::Owner;
 use crate::places::Sender;
 use crate::reach::{self, Reach};
 use crate::reconcile::Reconciler;
@@ -73,7 +74,7 @@ pub enum Hold {
     BeforeRecords,
     /// Nothing else holds the event back, but another service's outbox is never written.
     OtherService {
-        service: String,
+        owner: Owner,
         outbox: String,
         event_id: String,
     },
@@ -114,17 +115,17 @@ impl Hold {
 
     /// Returns the commands that replay the events of other services, by the service that must run them.
     pub fn replay_commands<'h>(holds: impl Iterator<Item = &'h Self>) -> BTreeMap<&'h str, Vec<String>> {
-        let mut events: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
+        let mut events: BTreeMap<(&Owner, &str), BTreeSet<&str>> = BTreeMap::new();
         for hold in holds {
-            if let Self::OtherService { service, outbox, event_id } = hold {
-                events.entry((service.as_str(), outbox.as_str())).or_default().insert(event_id);
+            if let Self::OtherService { owner, outbox, event_id } = hold {
+                events.entry((owner, outbox.as_str())).or_default().insert(event_id);
             }
         }
         let mut commands: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for ((service, outbox), ids) in events {
+        for ((owner, outbox), ids) in events {
             let ids = Vec::from_iter(ids);
-            let of_outbox = ids.chunks(IDS_PER_COMMAND).map(|ids| replay_command(outbox, ids));
-            commands.entry(service).or_default().extend(of_outbox);
+            let of_outbox = ids.chunks(IDS_PER_COMMAND).map(|ids| replay_command(owner, outbox, ids));
+            commands.entry(owner.other_service().unwrap_or_default()).or_default().extend(of_outbox);
         }
         commands
     }
@@ -143,9 +144,9 @@ impl Hold {
     }
 }
 
-fn replay_command(outbox: &str, ids: &[&str]) -> String {
+fn replay_command(owner: &Owner, outbox: &str, ids: &[&str]) -> String {
     let ids: Vec<String> = ids.iter().map(|id| shell_option("--id", id)).collect();
-    format!("consign replay {} {}", shell_option("--outbox", outbox), ids.join(" "))
+    owner.command(&format!("consign replay {} {}", shell_option("--outbox", outbox), ids.join(" ")))
 }
 
 impl fmt::Display for Hold {
@@ -155,9 +156,10 @@ impl fmt::Display for Hold {
                 return formatter
                     .write_str("a consumer has a record of this event, possibly under another key");
             }
-            Self::OtherService { service, outbox, event_id } => {
-                let command = replay_command(outbox, &[event_id.as_str()]);
-                return write!(formatter, "run `{command}` with the config of {service}");
+            Self::OtherService { owner, outbox, event_id } => {
+                let command = replay_command(owner, outbox, &[event_id.as_str()]);
+                let service = owner.other_service().unwrap_or_default();
+                return write!(formatter, "run `{command}` in service {service}");
             }
             Self::VerifiedBefore => "this event's period was verified before, so the service may apply it twice".into(),
             Self::AppliedTable => "the service may have deleted its row, or may still write it, and would apply this event twice".into(),
@@ -232,7 +234,7 @@ pub async fn review_repairs(
     }
 
     share_holds(&groups, &mut reviews);
-    hold_for_other_services(&groups, &mut reviews);
+    hold_for_other_services(run, &groups, &mut reviews);
     for (repair, review) in plan.iter_mut().zip(reviews) {
         repair.review = Some(review);
     }
@@ -372,12 +374,11 @@ async fn find_markers_by_id(
     }
 }
 
-fn hold_for_other_services(groups: &[LostGroup<'_>], reviews: &mut [RepairReview]) {
-    for LostGroup { from, events, .. } in groups {
-        let Some(service) = &from.neighbour else { continue };
+fn hold_for_other_services(run: &Reconciler<'_>, groups: &[LostGroup<'_>], reviews: &mut [RepairReview]) {
+    for LostGroup { from, events, .. } in groups.iter().filter(|group| group.from.neighbour.is_some()) {
         for lost in events {
             reviews[lost.index].hold.get_or_insert_with(|| Hold::OtherService {
-                service: service.clone(),
+                owner: run.places.owner(&from.name),
                 outbox: from.outbox.name.clone(),
                 event_id: lost.id.to_owned(),
             });
