@@ -91,7 +91,7 @@ function create(figure) {
       },
     }))],
     hooks: { setCursor: [showTooltip] },
-  }, [[], [], []], place);
+  }, [[], ...names.map(() => [])], place);
   tooltip.hidden = true;
   plot.over.append(tooltip);
   new ResizeObserver(() => plot.setSize({ width: place.clientWidth, height: CHART_HEIGHT })).observe(place);

@@ -45,6 +45,14 @@ enum ChartLine {
     Mean(&'static str, &'static str),
 }
 
+impl ChartLine {
+    const fn column(self) -> &'static str {
+        match self {
+            Self::Rate(column) | Self::Level(column) | Self::Mean(column, _) => column,
+        }
+    }
+}
+
 /// A chart's unit for `charts.js`, its two lines, and its texts. The texts are `[title, first line, second
 /// line]`, in English and then in Chinese.
 type Chart = (&'static str, [ChartLine; 2], [[&'static str; 3]; 2]);
@@ -66,6 +74,10 @@ const TOTALS: [(&str, [&str; 2]); 5] = [
     ("dead", ["Dead-lettered", "进入死信"]),
 ];
 
+/// The columns that relays write, and those that consumers write. Both write `dead`.
+const RELAY_COLUMNS: [&str; 4] = ["published", "publish_failed", "waiting", "publish_millis"];
+const CONSUMER_COLUMNS: [&str; 4] = ["applied", "apply_failed", "queued", "apply_millis"];
+
 /// The slots of the requested range, which is an hour unless the request names another one.
 struct ChartWindow {
     /// The range's value in the parameter `range`.
@@ -76,6 +88,9 @@ struct ChartWindow {
     slots: Vec<Slot>,
     /// The database's Unix time when the history was last read, in seconds.
     now: u64,
+    /// Whether this service publishes, and whether it consumes. A zero for another service's work would be false.
+    has_relays: bool,
+    has_consumers: bool,
 }
 
 impl ChartWindow {
@@ -87,7 +102,34 @@ impl ChartWindow {
         let times = now.saturating_sub(length) + 1..=now;
         let slots =
             all.iter().filter(|slot| slot.step.as_secs() == step && times.contains(&slot.began.as_secs()));
-        Self { name, step, slots: slots.cloned().collect(), now }
+
+        // Processes with other configs may write to the same table.
+        let is_recorded = |columns: [&str; 4]| {
+            all.iter().any(|slot| columns.iter().any(|it| slot.numbers.get(it).is_some_and(|sum| *sum > 0)))
+        };
+        Self {
+            name,
+            step,
+            slots: slots.cloned().collect(),
+            now,
+            has_relays: visit.config.publishes() || is_recorded(RELAY_COLUMNS),
+            has_consumers: visit.config.needs_markers() || is_recorded(CONSUMER_COLUMNS),
+        }
+    }
+
+    fn shows(&self, column: &str) -> bool {
+        (self.has_relays || !RELAY_COLUMNS.contains(&column))
+            && (self.has_consumers || !CONSUMER_COLUMNS.contains(&column))
+    }
+
+    /// Returns the indexes in [`CHARTS`] of the charts that have a line to show.
+    fn charts(&self) -> impl Iterator<Item = usize> {
+        (0..CHARTS.len()).filter(|number| self.lines(*number).next().is_some())
+    }
+
+    /// Returns the lines to show of a chart, each with its place in [`CHARTS`].
+    fn lines(&self, chart: usize) -> impl Iterator<Item = (usize, ChartLine)> {
+        CHARTS[chart].1.into_iter().enumerate().filter(|(_, line)| self.shows(line.column()))
     }
 
     /// Returns the times of the points: the start of each step since the first slot, except for a step that has
@@ -120,12 +162,13 @@ impl ChartWindow {
     }
 }
 
-/// Returns the times and the two lines of each chart as JSON. `charts.js` polls this.
+/// Returns the times and the lines of each chart as JSON. `charts.js` polls this.
 pub fn serve_points(visit: &Visit<'_>) -> HttpReply {
     // The background task reads the history table more often while a user watches the charts.
     *lock(&visit.site.dashboard.history.watched) = Some(Instant::now());
     let window = ChartWindow::of(visit);
-    let charts = CHARTS.map(|(_, lines, _)| lines.map(|line| window.line_values(line)));
+    let values = |chart| window.lines(chart).map(|(_, line)| window.line_values(line)).collect::<Vec<_>>();
+    let charts: Vec<_> = window.charts().map(values).collect();
     let points =
         json!({ "step": window.step, "times": window.step_times().collect::<Vec<_>>(), "charts": charts });
     HttpReply::new(StatusCode::OK, "application/json", points.to_string())
@@ -168,12 +211,16 @@ pub fn render_section(visit: &Visit<'_>) -> Markup {
                 @for script in ["uplot.js", "charts.js"] { script defer src=(visit.link(script, &[])) {} }
                 div.heading { h2 { (visit.say("History", "历史")) } (tabs(ranges)) }
                 dl.card.figures.totals {
-                    @for (column, [english, chinese]) in TOTALS {
+                    @for (column, [english, chinese]) in TOTALS.into_iter().filter(|(column, _)| window.shows(column)) {
+                        @let label = match column {
+                            "dead" if !window.has_consumers => visit.say("Given up by relays", "relay 已放弃"),
+                            _ => visit.say(english, chinese),
+                        };
                         @let total = window.slots.iter().filter_map(|slot| slot.numbers.get(column)).fold(0.0, |sum, it| sum + real(*it));
-                        div { dt { (visit.say(english, chinese)) } dd { (visit.live_value(format!("total {column}"), format_number(total))) } }
+                        div { dt { (label) } dd { (visit.live_value(format!("total {column}"), format_number(total))) } }
                     }
                 }
-                div.charts { @for number in 0..CHARTS.len() { (render_chart(visit, &window, number)) } }
+                div.charts { @for number in window.charts() { (render_chart(visit, &window, number)) } }
             }
         }
     }
@@ -181,14 +228,14 @@ pub fn render_section(visit: &Visit<'_>) -> Markup {
 
 /// Renders the place for `CHARTS[number]`, and a legend that is also its text alternative.
 fn render_chart(visit: &Visit<'_>, window: &ChartWindow, number: usize) -> Markup {
-    let (unit, lines, [english, chinese]) = CHARTS[number];
+    let (unit, _, [english, chinese]) = CHARTS[number];
     let [title, names @ ..] = visit.say(english, chinese);
     let empty = visit.say("No data in this range yet.", "此时间范围内还没有数据。");
     html! {
         figure.card data-unit=(unit) {
             figcaption { (title) }
             div.plot aria-hidden="true" data-empty=(empty) {}
-            @for (place, line) in lines.into_iter().enumerate() {
+            @for (place, line) in window.lines(number) {
                 @let values = window.line_values(line);
                 @let shown = |value: Option<f64>| match (line, value) {
                     (ChartLine::Rate(_), Some(value)) => format_rate(value),

@@ -12,6 +12,7 @@ use consign_store::record::{ConflictFilter, ConflictRecord};
 use hyper::StatusCode;
 use maud::{Markup, html};
 
+use super::other_services::{RecordList, render_scope};
 use super::parts::{Level, ROWS, actions_with_note, equivalent_command, event_link, local_date, table, text};
 use super::visit::{PageResult, Visit};
 use super::{frame, payload};
@@ -34,11 +35,11 @@ pub async fn list(visit: &Visit<'_>) -> PageResult {
         ]
     });
     let content = html! {
-        @if conflicts.is_empty() { (Level::Good.notice(visit.say("No unresolved conflicts.", "没有待处理的冲突。"))) }
         (table(visit.say(["Key", "Consumer", "Applied", "Received later", "Last seen"], ["业务键", "消费者", "已生效", "后到", "最近出现"]), rows))
         @if conflicts.len() == ROWS as usize {
             p.quiet { (visit.say("Only the newest conflicts are shown. Use the command below to list more.", "这里只列出最新的；命令行可列出更多。")) }
         }
+        (render_scope(visit, RecordList::Conflicts, conflicts.is_empty()))
         (equivalent_command(visit, &["conflicts", "list"]))
     };
     Ok(frame::page(visit, visit.say("Conflicts", "冲突"), &content))
@@ -46,7 +47,8 @@ pub async fn list(visit: &Visit<'_>) -> PageResult {
 
 pub async fn show(visit: &Visit<'_>) -> PageResult {
     let store = visit.store(None).await?;
-    let found = store.inbox(visit.config)?.conflict(visit.parse_subject()?).await?;
+    let found = store.inbox(visit.config)?.conflict(visit.parse_subject()?).await;
+    let found = of_half(visit.config.consumes(), found.map_err(Into::into))?;
     let conflict = found.ok_or_else(|| visit.not_found())?;
     let stored = [&*conflict.last_seen_at, conflict.resolved_at.as_deref().unwrap_or_default()];
     let times = LocalTimes::read(&store.home, stored).await;

@@ -21,6 +21,7 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
+use super::other_services::{RecordList, render_scope};
 use super::parts::{
     LONG, Level, actions_with_note, date, equivalent_command, event_link, format_number, letter_link,
     local_date, prose, search_link, table, text,
@@ -110,6 +111,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> PageResult {
     let withheld = super::effects::find_withheld(visit, &letters).await?;
     let queue_notices = render_queue_notices(visit);
     let is_unfiltered = fields.is_empty() && position.is_none() && after.is_none();
+    let is_empty = is_unfiltered && letters.is_empty() && queue_notices.is_empty() && failures.is_empty();
 
     let content = html! {
         (notice_on_top)
@@ -124,9 +126,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> PageResult {
                 (filter::label_with_count(visit.say("Dead letters, grouped by cause:", "按原因分组的死信："), count))
                 @if count.is_capped { (visit.say(" (more may follow on the next page)", "（下一页可能还有更多）")) }
             }
-        } @else if is_unfiltered {
-            @if queue_notices.is_empty() && failures.is_empty() { (Level::Good.notice(visit.say("No dead letters in the database.", "表中没有待处理的死信。"))) }
-        } @else if !count.is_capped && failures.is_empty() {
+        } @else if !is_unfiltered && !count.is_capped && failures.is_empty() {
             p.notice { (visit.say("No dead letters match the filter.", "没有符合条件的死信。")) }
         }
         @for letters in largest { (render_group(visit, letters, &withheld)) }
@@ -137,6 +137,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> PageResult {
             }
         }
         @for link in next_page_links { (link) }
+        (render_scope(visit, RecordList::DeadLetters, is_empty))
         @for note in notes { p.quiet { (prose(&note)) } }
         (equivalent_command(visit, &["dead", "list"]))
     };
@@ -294,7 +295,9 @@ fn form_value(id: &LetterId) -> String {
 
 pub async fn show_delivery(visit: &Visit<'_>) -> PageResult {
     let number = visit.parse_subject()?;
-    let found = visit.store(None).await?.inbox(visit.config)?.dead_delivery(number).await?;
+    let found = visit.store(None).await?.inbox(visit.config)?.dead_delivery(number).await;
+    // A service without consumers need not have the table.
+    let found = of_half(visit.config.consumes(), found.map_err(Into::into))?;
     let dead = found.ok_or_else(|| visit.not_found())?;
     let time = LocalTimes::print(&visit.store(None).await?.home, &dead.last_seen_at).await;
     let id = LetterId::Delivery(number);

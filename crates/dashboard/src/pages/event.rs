@@ -20,6 +20,7 @@ use consign_operations::trace::report::{Evidence, Fact, Handoff};
 use consign_socket::internal::lookup;
 use maud::{Markup, html};
 
+use super::other_services::RecordList;
 use super::parts::{Level, actions, date, equivalent_command, event_link, prose, table, text};
 use super::visit::{PageError, PageResult, Visit};
 use super::{dead, frame, other_services, payload, search};
@@ -192,10 +193,12 @@ fn render_link(visit: &Visit<'_>, RecordLink { owner, target }: &RecordLink) -> 
         LinkTarget::Event(id) => {
             return html! { (visit.say("Event ", "事件 ")) (event_link(visit, Some(id))) };
         }
-        LinkTarget::DeadDelivery(number) => ("dead", format!("delivery/{number}"), dead_letter),
-        LinkTarget::DeadLetters => ("dead", "dead".into(), dead_letter),
-        LinkTarget::Conflict(number) => ("conflicts", format!("conflict/{number}"), conflict),
-        LinkTarget::Conflicts => ("conflicts", "conflicts".into(), conflict),
+        LinkTarget::DeadDelivery(number) => {
+            (RecordList::DeadLetters, format!("delivery/{number}"), dead_letter)
+        }
+        LinkTarget::DeadLetters => (RecordList::DeadLetters, "dead".into(), dead_letter),
+        LinkTarget::Conflict(number) => (RecordList::Conflicts, format!("conflict/{number}"), conflict),
+        LinkTarget::Conflicts => (RecordList::Conflicts, "conflicts".into(), conflict),
     };
     if let Some(service) = owner.other_service() {
         return other_services::render_link(visit, service, list);

@@ -1,5 +1,5 @@
 //! The start page: current problems, charts, and one card for each step of an event's path (outboxes, destinations
-//! and consumers). It is served from memory.
+//! and consumers). It is served from memory, and omits the steps that belong to other services.
 //!
 //! The cards show [`Figures`], the combined metrics of all processes. There, a counter is a rate per second, and a
 //! histogram is a recent mean. `figures.sum` selects by label values in their order, and `*` matches any. For
@@ -39,7 +39,10 @@ pub fn show(visit: &Visit<'_>) -> HttpReply {
         (verification::render(visit, &reports))
         (charts::render_section(visit))
         h2 { (visit.say("Now", "当前")) }
-        div.steps { (render_outboxes(visit, &figures)) (render_destinations(visit, &figures)) (render_consumers(visit, &figures)) }
+        div.steps {
+            @if visit.config.produces() { (render_outboxes(visit, &figures)) (render_destinations(visit, &figures)) }
+            @if visit.config.needs_markers() { (render_consumers(visit, &figures)) }
+        }
         (flow::render_other_queues(visit, &figures))
         (equivalent_command(visit, &["status"]))
     };
@@ -57,7 +60,7 @@ fn render_outboxes(visit: &Visit<'_>, figures: &Figures) -> Markup {
         let events = |status| figures.sum(EVENTS, &[name, status]).map(format_number);
         [events("new"), events("sending"), oldest.map(format_duration)]
     };
-    let names = visit.config.outboxes.iter().filter(|_| visit.config.produces()).map(|it| it.name.as_str());
+    let names = visit.config.outboxes.iter().map(|it| it.name.as_str());
     let ages: BTreeMap<&str, f64> = figures.list_series(OLDEST_PENDING, &[]).collect();
     let mut shown: Vec<(&str, Option<f64>)> = names.map(|name| (name, ages.get(name).copied())).collect();
     let count = shown.len();
@@ -161,7 +164,7 @@ fn render_card<'n>(
 ) -> Markup {
     html! {
         section.card {
-            h2 { span.step { (number + 1) } (title) }
+            h2 { @if visit.config.produces() { span.step { (number + 1) } } (title) }
             p.quiet { (subtitle) }
             div.parts {
                 @for (name, numbers) in parts {

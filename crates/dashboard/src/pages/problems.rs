@@ -148,6 +148,7 @@ fn page_and_chinese_headline(code: &str) -> (&'static str, Option<&'static str>)
         "events-dead" => ("dead", "已放弃的事件"),
         "messages-dead" => ("dead", "死信"),
         "queue-has-dead-letters" => ("dead", "死信队列中的消息"),
+        "other-service-failures" => ("dead", "在其他服务中处理失败的事件"),
         "conflicts-open" => ("conflicts", "冲突"),
         "effect-doubled" => ("effects", "重复执行的 HTTP 调用"),
         "calls-in-doubt" => ("effects", "结果存疑的 HTTP 调用"),

@@ -139,7 +139,20 @@ pub fn verification_problems(report: &VerificationReport) -> Vec<RuntimeProblem>
         };
         Some(RuntimeProblem { command: found.command, ..problem })
     });
-    problems.collect()
+    problems.chain(failures_in_other_service(report)).collect()
+}
+
+/// Reports the events that another service's consumer has failed to apply. Only that service has their errors. For an
+/// external consumer, such events are conflicts that no table records, which have a problem of their own.
+fn failures_in_other_service(report: &VerificationReport) -> Option<RuntimeProblem> {
+    let service = report.owner.other_service().filter(|_| report.failed > 0 && !report.is_external)?;
+    let text = format!("{} failed in service {service}", counted(report.failed, "event"));
+    let problem =
+        RuntimeProblem::warning("other-service-failures", Subject::Consumer(report.consumer.clone()), text)
+            .with_count(report.failed)
+            .with_fix(format!("look for parked messages, dead letters and conflicts in service {service}"))
+            .with_command(report.owner.command("consign status"));
+    Some(problem)
 }
 
 /// Reports a large backlog of an external consumer, or any backlog of our own consumer if nothing reads its queue.

@@ -4,7 +4,9 @@ use std::cell::Cell;
 use std::path::Path;
 
 use crate::harness::child::drain;
-use crate::harness::command::{CommandOutput, run_command, run_json, run_without_config, set_up};
+use crate::harness::command::{
+    CommandOutput, run_command, run_json, run_without_config, set_up, until_listed,
+};
 use crate::harness::config::{BY_ORDER, base_config, points_consumer};
 use crate::harness::{Broker, Child, Deployment, QUEUE_FILE, WAIT_LIMIT, assert_contains, path_text};
 use crate::web::{Client, quoted};
@@ -182,4 +184,55 @@ async fn a_config_file_that_would_open_this_database_is_not_printed() {
     let theirs = commands(&trace)[1];
     assert_eq!(theirs, "consign dead show --config CONFIG_OF_POINTS delivery:1");
     assert_ne!(paste(theirs, &orders.config).code, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_producer_names_the_service_whose_consumer_has_failed() {
+    let services = Services::set_up().await;
+    let Services { orders, points } = &services;
+    orders.copy_parsed_config("consign.toml", |config| drop(config.remove("consumer")));
+    orders.run("DROP TABLE consign_dead_delivery; DROP TABLE consign_conflict").await;
+    let relay = Child::monitored("run", &orders.config, &[]);
+    let client = Client::of(&relay).await;
+    let _consumer = services.start_their_consumer();
+    let status = || run_json(&["status"], &orders.config, 0);
+    let has_begun = async || status()["verification"][0]["checked_at"].is_string();
+    orders.eventually(WAIT_LIMIT, "the first round of verification", has_begun).await;
+
+    orders.insert_event("unreadable", "OrderPaid", "{}").await;
+
+    services.until_dead_letter_in(&[points]).await;
+    let problem = until_listed(&orders.config, "other-service-failures").await;
+    run_command(&["status"], &orders.config)
+        .assert_stdout(0, &["PROBLEMS: ", "1 event failed in service points"]);
+    paste(problem["command"].as_str().unwrap(), &orders.config).assert_stdout(0, &["theirs: 1 dead letter"]);
+
+    let overview = client.until("/", "1 event failed in service points").await;
+    for unknowable in ["Applied", "Dead-lettered", "Consumers", "to apply", "Nothing needs attention"] {
+        assert!(!overview.contains(unknowable), "{unknowable}: {overview}");
+    }
+    for list in ["dead", "conflicts"] {
+        let page = client.get(&format!("/{list}")).await.body;
+        assert_contains(&page, &[&format!("href=\"{THEIR_DASHBOARD}/{list}\""), "own database"]);
+        assert!(!page.contains("mood good"), "{page}");
+    }
+    for record in ["/delivery/1", "/conflict/1"] {
+        assert_eq!(client.get(record).await.status(), 404, "{record}");
+    }
+
+    run_command(&["dead", "discard", "delivery:1", "--note", "a test"], &points.config).assert_success();
+    orders.eventually(WAIT_LIMIT, "the warning has ended", async || status()["verdict"] == "ok").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_overview_of_a_consumer_has_no_numbers_of_its_producer() {
+    let services = Services::set_up().await;
+    services.points.copy_parsed_config("consign.toml", |config| drop(config.remove("dashboard")));
+    let consumer = services.start_their_consumer();
+
+    let overview = Client::of(&consumer).await.until("/", "Applied per second").await;
+
+    for unknowable in ["Published", "Outboxes", "published/s", "in outboxes"] {
+        assert!(!overview.contains(unknowable), "{unknowable}: {overview}");
+    }
 }
