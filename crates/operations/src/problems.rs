@@ -29,6 +29,7 @@ pub const PROBLEMS_SHOWN: usize = 20;
 /// The age from which an event is late, as in the alert `EventsLate`.
 pub(crate) const LATE: Duration = Duration::from_mins(1);
 const LOOKUP_FAILED: &str = "lookup-failed";
+const CONFLICTS_OPEN: &str = "conflicts-open";
 
 /// An entry of `runtime_problems` in `consign status --json`, so its field names are API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -47,6 +48,9 @@ pub struct RuntimeProblem {
     pub fix: Option<String>,
     /// The next command, which can be pasted into a shell.
     pub command: Option<String>,
+    /// The error of a server or a client, if `text` includes it.
+    #[serde(skip)]
+    error_in_text: Option<String>,
     /// Set if the failure of any of `destinations` could cause the problem.
     #[serde(skip)]
     symptom: Option<Symptom>,
@@ -151,6 +155,7 @@ impl RuntimeProblem {
             cause: None,
             fix: None,
             command: None,
+            error_in_text: None,
             symptom: None,
             destinations: Vec::new(),
         }
@@ -180,6 +185,13 @@ impl RuntimeProblem {
         )
         .with_fix("point its address at the primary, or allow writes again; they then continue by themselves")
         .with_command("consign doctor")
+    }
+
+    /// Returns the words of a server, a handler or an operator, without consign's own description.
+    pub fn reported_error(&self) -> Option<&str> {
+        // The cause of a conflict only defines the term.
+        let cause = self.cause.as_deref().filter(|_| self.code != CONFLICTS_OPEN);
+        cause.or(self.error_in_text.as_deref())
     }
 
     pub(crate) fn is_failed_lookup(&self) -> bool {

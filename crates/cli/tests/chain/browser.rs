@@ -96,9 +96,11 @@ async fn check_live_updates_in_the_seventh_tab(browser: &Browser, deployment: &D
         tabs.push(browser.devtools("Target.createTarget", json!({ "url": home, "newWindow": true })).await);
     }
     browser.open(home).await;
-    browser.shows("3 dead letters").await;
-    browser.shows("1 conflict").await;
+    browser.shows("The consumer has given up on messages").await;
+    browser.shows("has arrived with different content").await;
     browser.photograph("overview").await;
+    browser.until("!document.body.innerText.includes('consign dead list')").await;
+    browser.until("(document.querySelectorAll('.problem summary').forEach(it => it.parentElement.open || it.click()), document.body.innerText.includes('consign dead list'))").await;
     browser.open(&format!("{home}/audit")).await;
     browser.until("window.isSamePage = true").await;
 

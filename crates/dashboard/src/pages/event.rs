@@ -134,7 +134,7 @@ pub fn render_facts(visit: &Visit<'_>, report: &LinkedReport, title: &str) -> Ma
             p.quiet {
                 (visit.say(
                     "A marker is the record of a processed business key, with which a consumer skips duplicates.",
-                    "marker 是已处理业务键的记录，消费者据此跳过重复消息。",
+                    "marker 即去重记录：它记下已处理的业务键，消费者据此跳过重复消息。",
                 ))
             }
         }
@@ -147,9 +147,10 @@ fn render_verdict(visit: &Visit<'_>, verdict: &TraceVerdict<'_>) -> Markup {
             (Some(Level::Good), format!("已完成，已在 {} 生效。", places.join("、")))
         }
         TraceVerdict::Ended => (None, "没有待处理的步骤，各步骤的结果见下表。".into()),
-        TraceVerdict::Stopped(fact) => {
-            (Some(Level::Bad), format!("尚未完成，请查看 {} 的 {} 步骤。", fact.place, fact.handoff.word()))
-        }
+        TraceVerdict::Stopped(fact) => (
+            Some(Level::Bad),
+            format!("尚未完成，请查看 {} 的“{}”步骤。", fact.place, step_name(visit, fact.handoff)),
+        ),
         TraceVerdict::Unknown => (Some(Level::Warning), "有步骤无法检查，因此结果未知。".into()),
         TraceVerdict::NotFound => (None, "没有找到。".into()),
     };
@@ -160,12 +161,16 @@ fn render_verdict(visit: &Visit<'_>, verdict: &TraceVerdict<'_>) -> Markup {
     level.notice(sentence)
 }
 
-fn render_fact(visit: &Visit<'_>, report: &LinkedReport, fact: &Fact) -> [Markup; 5] {
-    let handoff = match fact.handoff {
+fn step_name(visit: &Visit<'_>, handoff: Handoff) -> &'static str {
+    match handoff {
         Handoff::Intent => visit.say("outbox", "发件箱"),
         Handoff::Broker => visit.say("publish", "发布"),
         Handoff::Effect => visit.say("processing", "处理"),
-    };
+    }
+}
+
+fn render_fact(visit: &Visit<'_>, report: &LinkedReport, fact: &Fact) -> [Markup; 5] {
+    let handoff = step_name(visit, fact.handoff);
     let (level, evidence) = match fact.evidence {
         Evidence::Proved => (Some(Level::Good), "已证实"),
         // A record may be that of a failure, such as a DEAD row or a rejected call.

@@ -38,7 +38,14 @@ pub fn render_body(visit: &Visit<'_>, kept: &[u8], bytes: u64) -> Markup {
         @if !visit.sees_payloads() {
             p.quiet { (visit.say("You are not allowed to see payloads: see the payloads setting in [dashboard].", "你无权查看消息体：见 [dashboard] 的 payloads。")) }
         } @else if visit.site.gate.settings.redact.is_empty() {
-            pre { @for line in Payload::new(kept, bytes).lines().lines() { (line.strip_prefix("    ").unwrap_or(line)) "\n" } }
+            @let stored = render_text(kept, bytes);
+            @match indent(kept).filter(|it| kept.len() as u64 == bytes && it.as_bytes() != kept) {
+                Some(indented) => {
+                    pre { @for line in indented.lines() { (text(line)) "\n" } }
+                    details { summary { (visit.say("Stored text", "原始文本")) } (stored) }
+                }
+                None => (stored),
+            }
         } @else if let Some(members) = masked_fields(visit, kept) {
             (table(visit.say(["Field", "Value"], ["字段", "值"]), members.iter().map(|(place, value)| [text(place.as_str()), text(*value)])))
         } @else {
@@ -46,6 +53,58 @@ pub fn render_body(visit: &Visit<'_>, kept: &[u8], bytes: u64) -> Markup {
                 (visit.say("The payload is hidden, because it is not JSON or is too large for its fields to be \
                      masked.", "已隐藏：它不是 JSON 或过大，无法对其脱敏。"))
             }
+        }
+    }
+}
+
+fn render_text(kept: &[u8], bytes: u64) -> Markup {
+    html! { pre { @for line in Payload::new(kept, bytes).lines().lines() { (line.strip_prefix("    ").unwrap_or(line)) "\n" } } }
+}
+
+/// Indents a JSON payload. It changes only the white space between tokens, so numbers, escapes, repeated keys and
+/// the order of keys stay as written. Returns `None` if the payload is not JSON or exceeds a limit.
+fn indent(payload: &[u8]) -> Option<String> {
+    if payload.len() > BYTES_MAX {
+        return None;
+    }
+    let json: &RawValue = serde_json::from_slice(unmarked(payload)).ok()?;
+
+    let mut indented = String::new();
+    let mut depth = 0;
+    let mut previous = ' ';
+    let mut characters = json.get().chars();
+    while let Some(character) = characters.find(|it| !it.is_ascii_whitespace()) {
+        let has_opened = matches!(previous, '{' | '[');
+        let closes = matches!(character, '}' | ']');
+        depth = depth + usize::from(has_opened) - usize::from(closes);
+        if depth > DEPTH_MAX {
+            return None;
+        }
+
+        // An empty object or array stays on one line.
+        if has_opened != closes || previous == ',' {
+            indented.push('\n');
+            indented.push_str(&"  ".repeat(depth));
+        } else if previous == ':' {
+            indented.push(' ');
+        }
+        indented.push(character);
+        if character == '"' {
+            copy_rest_of_string(&mut characters, &mut indented);
+        }
+        previous = character;
+    }
+    Some(indented)
+}
+
+/// Copies the characters up to and including the quote that ends a JSON string.
+fn copy_rest_of_string(characters: &mut std::str::Chars<'_>, to: &mut String) {
+    while let Some(character) = characters.next() {
+        to.push(character);
+        match character {
+            '"' => return,
+            '\\' => to.extend(characters.next()),
+            _ => {}
         }
     }
 }
@@ -134,6 +193,30 @@ mod tests {
             ("/pin", MASK),
         ];
         assert_eq!(members, expected.map(|(place, value)| (place.to_owned(), value)).into());
+    }
+
+    #[test]
+    fn indenting_changes_only_the_space_between_tokens() {
+        let payload = r#" {"z":9007199254740993.10,"a" : [1E3, {}, [ ]],"z":"{\"a, \u0041:\\", "名":null}"#;
+
+        let expected = r#"{
+  "z": 9007199254740993.10,
+  "a": [
+    1E3,
+    {},
+    []
+  ],
+  "z": "{\"a, \u0041:\\",
+  "名": null
+}"#;
+        assert_eq!(indent(payload.as_bytes()).as_deref(), Some(expected));
+    }
+
+    #[test]
+    fn truncated_and_deep_payloads_are_not_indented() {
+        for payload in ["{\"a\": 1", "a=1", &format!("{}{}", "[".repeat(99), "]".repeat(99))] {
+            assert_eq!(indent(payload.as_bytes()), None);
+        }
     }
 
     #[test]

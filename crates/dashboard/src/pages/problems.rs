@@ -1,4 +1,5 @@
-//! Renders the problems of `consign status` for the overview, each with a link to the affected records.
+//! Renders the problems of `consign status` for the overview, each with a sentence in the reader's language and a link
+//! to the affected records.
 //!
 //! Finding them takes many queries, so pages show a cached result, the [`ProblemSample`]. A request calls [`refresh`],
 //! which takes a new sample in the background if one is due. Without requests, no query runs.
@@ -17,6 +18,10 @@ use tokio::time::{Instant, timeout};
 use super::parts::{Level, format_number, prose, text};
 use super::visit::Visit;
 use crate::{lock, real};
+
+mod summaries;
+
+use summaries::{HelpPage, summary_of};
 
 /// The delay between two samples is this multiple of the time that one took, within these bounds.
 const DELAY_FACTOR: u32 = 10;
@@ -98,7 +103,8 @@ pub fn render_all(visit: &Visit<'_>) -> Markup {
     }
 }
 
-/// Renders one problem. If it has a `place` in the overview's list, the page's script keeps its texts up to date.
+/// Renders one problem: a sentence, a link and the server's error. The text and the advice of `consign status` are folded
+/// below them. If the problem has a `place` in the overview's list, the page's script keeps its texts up to date.
 pub fn render(visit: &Visit<'_>, problem: &RuntimeProblem, place: Option<usize>) -> Markup {
     let name = problem.subject.name();
     let value = |part: &str, value: &str| match place {
@@ -107,71 +113,42 @@ pub fn render(visit: &Visit<'_>, problem: &RuntimeProblem, place: Option<usize>)
         }
         None => text(value),
     };
-    let (page, chinese) = page_and_chinese_headline(problem.code);
-    let detail = problem.count.map_or_else(|| problem.text.clone(), |count| format_number(real(count)));
-    let headline = visit
-        .say(None, chinese)
-        .map_or_else(|| problem.text.clone(), |chinese| format!("{chinese}：{detail}"));
+    let (page, english, chinese) =
+        summary_of(problem.code).unwrap_or((HelpPage::Doctor, &problem.text, &problem.text));
     let level = if problem.severity == Severity::Error { Level::Bad } else { Level::Warning };
-    level.notice(html! {
-        a href=(link(visit, page, problem)) { (value("text", &format!("{name} · {headline}"))) }
-        @if let Some(cause) = &problem.cause { span.cause.quiet { (value("cause", cause)) } }
-        @if let Some(fix) = &problem.fix { span.cause.quiet { (prose(fix)) } }
-        @if let Some(command) = &problem.command { span.cause { code { (value("command", &with_config_flag(command))) } } }
-    })
+
+    html! {
+        div.notice.problem {
+            (level.mark(html! {
+                strong { (text(name)) } " "
+                @if let Some(count) = problem.count { span.step { (value("count", &format_number(real(count)))) } }
+                (text(visit.say(english, chinese))) " " (render_link(visit, page, problem))
+            }))
+            @if let Some(error) = problem.reported_error() { span.cause.quiet { (value("cause", error)) } }
+            details.quiet {
+                summary { (visit.say("Details and commands", "详情与命令（英文）")) }
+                span.cause { (value("text", &format!("{name} · {}", problem.text))) }
+                @if let Some(fix) = &problem.fix { span.cause { (prose(fix)) } }
+                @if let Some(command) = &problem.command { span.cause { code { (value("command", &with_config_flag(command))) } } }
+            }
+        }
+    }
 }
 
-fn link(visit: &Visit<'_>, page: &str, problem: &RuntimeProblem) -> String {
+fn render_link(visit: &Visit<'_>, page: HelpPage, problem: &RuntimeProblem) -> Markup {
     let mut fields = Vec::new();
-    if page == "events" {
+    if page == HelpPage::Events {
         fields.push(("status", "NEW"));
         let outbox = problem.outbox.as_deref().filter(|_| visit.config.outboxes.len() > 1);
         fields.extend(outbox.map(|outbox| ("outbox", outbox)));
     }
     match (page, &problem.subject) {
-        ("events", Subject::Destination(name)) => fields.push(("destination", name.as_str())),
-        ("reconcile", Subject::Check(name)) => fields.push(("check", name.as_str())),
+        (HelpPage::Events, Subject::Destination(name)) => fields.push(("destination", name.as_str())),
+        (HelpPage::Reconcile, Subject::Check(name)) => fields.push(("check", name.as_str())),
         _ => {}
     }
-    visit.link(page, &fields)
-}
-
-/// Returns the page to which a problem links, and its Chinese headline. A code that is not listed keeps its English
-/// text, and links to the Doctor page.
-fn page_and_chinese_headline(code: &str) -> (&'static str, Option<&'static str>) {
-    let (page, headline) = match code {
-        "events-waiting" | "order-scheduled" => ("events", "等待中的事件"),
-        "events-failing" | "way-paused" => ("events", "发送失败的事件"),
-        "push-marker-locked" => ("events", "去重记录被锁住的推送"),
-        "events-without-route" => ("events", "没有路由的事件"),
-        "destination-unavailable" => ("events", "目的地不接收消息"),
-        "events-dead" => ("dead", "已放弃的事件"),
-        "messages-dead" => ("dead", "死信"),
-        "queue-has-dead-letters" => ("dead", "死信队列中的消息"),
-        "other-service-failures" => ("dead", "在其他服务中处理失败的事件"),
-        "conflicts-open" => ("conflicts", "冲突"),
-        "effect-doubled" => ("effects", "重复执行的 HTTP 调用"),
-        "calls-in-doubt" => ("effects", "结果存疑的 HTTP 调用"),
-        "events-not-applied" => ("reconcile", "丢失或逾期的事件"),
-        "events-unverified" => ("reconcile", "未核验的事件"),
-        "check-discrepancies" => ("reconcile", "对账差异"),
-        "check-failed" => ("reconcile", "对账失败"),
-        "relay-not-running" => ("flow", "没有 relay 在发布事件"),
-        "consumer-not-running" => ("flow", "没有消费者读取的消息"),
-        "queue-backlog" | "group-lagging" => ("flow", "消费积压"),
-        "dead-letters-routed" => ("flow", "中间件里的死信"),
-        "order-blocked" => ("flow", "被死信阻塞的聚合"),
-        "paused" => ("flow", "已暂停"),
-        "process-unready" => ("flow", "未就绪"),
-        "messages-parked" | "delivery-held" | "deliveries-held" => ("doctor", "等待重试的消息"),
-        "group-records-lost" => ("doctor", "分区丢失了记录"),
-        "queue-missing" => ("doctor", "队列不存在"),
-        "outbox-unread" => ("doctor", "没有 relay 读取的 outbox 表"),
-        "server-read-only" => ("doctor", "数据库只读"),
-        "lookup-failed" => ("doctor", "部分数据无法读取"),
-        _ => return ("doctor", None),
-    };
-    (page, Some(headline))
+    let (path, english, chinese) = page.path_and_labels();
+    html! { a href=(visit.link(path, &fields)) { (visit.say(english, chinese)) } }
 }
 
 /// Returns a warning if a pause may have no effect on this consumer.

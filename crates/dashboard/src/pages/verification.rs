@@ -13,23 +13,31 @@ pub fn render(visit: &Visit<'_>, reports: &[VerificationReport]) -> Markup {
     html! {
         @for report in reports {
             @let key = format!("verification {} {:?}", report.consumer, report.result);
-            p.quiet {
+            @let notes: Vec<_> = report.reason.iter().chain(&report.advice).collect();
+            div.quiet.verification {
                 strong { (report.consumer) } ": " (visit.live_value(key, visit.say(report.cell(), in_chinese(report))))
-                @for text in report.reason.iter().chain(&report.advice) { "; " (prose(text)) }
+                @if !notes.is_empty() {
+                    details {
+                        summary { (visit.say("Why", "原因（英文）")) }
+                        @for note in notes { span.cause { (prose(note)) } }
+                    }
+                }
             }
         }
     }
 }
 
 fn in_chinese(report: &VerificationReport) -> String {
-    let is_verified = matches!(report.result, VerificationResult::Verified | VerificationResult::Unmatched);
+    let is_verified =
+        matches!(report.result, VerificationResult::Verified) && report.failed + report.accepted == 0;
     let counts = [
-        (report.missing, "丢失"),
+        (report.missing, "缺失"),
         (report.overdue, "逾期"),
         (report.matched, if is_verified { "已核验" } else { "已匹配" }),
-        (report.failed, "处理失败"),
+        (report.failed, "失败"),
         (report.waiting, "等待中"),
         (report.unchecked, "未核验"),
+        (report.accepted, "已接受"),
     ];
     let parts: Vec<String> = counts
         .iter()

@@ -10,7 +10,7 @@ use consign_store::diagnostic::counted;
 use serde_json::Value;
 
 use super::causes::Symptom;
-use super::{RuntimeProblem, Subject};
+use super::{CONFLICTS_OPEN, RuntimeProblem, Subject};
 use crate::dead_topic::DeadTopic;
 use crate::external::DeadQueue;
 use crate::internal::{VerificationProblemKind as Kind, VerificationReport};
@@ -126,7 +126,12 @@ pub fn verification_problems(report: &VerificationReport) -> Vec<RuntimeProblem>
     let problems = report.problems().into_iter().filter_map(|found| {
         let subject = Subject::Consumer(report.consumer.clone());
         let problem = match found.kind {
-            Kind::Missing | Kind::Overdue => RuntimeProblem::error(NOT_APPLIED, subject, found.text),
+            Kind::Missing => {
+                RuntimeProblem::error(NOT_APPLIED, subject, found.text).with_count(report.missing)
+            }
+            Kind::Overdue => {
+                RuntimeProblem::error(NOT_APPLIED, subject, found.text).with_count(report.overdue)
+            }
             Kind::QueueMissing => RuntimeProblem::error(QUEUE_MISSING, subject, found.text),
             Kind::UnmarkedPushes | Kind::Unchecked => {
                 RuntimeProblem::warning("events-unverified", subject, found.text)
@@ -137,7 +142,8 @@ pub fn verification_problems(report: &VerificationReport) -> Vec<RuntimeProblem>
             Kind::Conflicts => RuntimeProblem::warning("check-discrepancies", subject, found.text),
             Kind::NotVerified => return None,
         };
-        Some(RuntimeProblem { command: found.command, ..problem })
+        let error_in_text = report.reason.clone().filter(|_| found.kind == Kind::Failing);
+        Some(RuntimeProblem { command: found.command, error_in_text, ..problem })
     });
     problems.chain(failures_in_other_service(report)).collect()
 }
@@ -192,7 +198,7 @@ fn dead_letters_and_conflicts(workload: &Workload) -> Vec<RuntimeProblem> {
             .with_command(format!("consign dead list {}", shell_option("--consumer", &workload.consumer)))
     });
     let conflicts = (workload.conflicts > 0).then(|| {
-        warning("conflicts-open", workload.conflicts, counted(workload.conflicts, "conflict"))
+        warning(CONFLICTS_OPEN, workload.conflicts, counted(workload.conflicts, "conflict"))
             .with_cause(Some(
                 "a business key that was already applied arrived again with different content".into(),
             ))

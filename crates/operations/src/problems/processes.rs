@@ -44,6 +44,17 @@ pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProbl
 /// Describes a problem that a relay or a consumer has stored.
 pub(crate) fn reported(config: &Config, stored: &Problem) -> RuntimeProblem {
     let mut problem = RuntimeProblem::from(stored.finding());
+    let has_error = matches!(
+        stored.kind,
+        ProblemKind::CannotRead
+            | ProblemKind::RejectedRows
+            | ProblemKind::UnboundQueue
+            | ProblemKind::BlockedGroup
+            | ProblemKind::WaitingRows
+            | ProblemKind::StalledRelay
+    );
+    problem.error_in_text = has_error.then(|| stored.detail.clone());
+
     // The stored subject is the outbox's own table, which beside a source table holds only retries. Shards may share
     // its name with an outbox in the database of `[store]`.
     let outboxes =

@@ -6,6 +6,25 @@ use crate::metrics::LISTEN;
 use crate::web::Client;
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_chinese_problem_has_a_link_and_the_error_and_its_payload_is_indented() {
+    const PAYLOAD: &str = r#"{"z":1.10,"a":2}"#;
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.insert_event("e-1", "OrderPaid", PAYLOAD).await;
+    deployment.run("UPDATE outbox_event SET status = 'DEAD', last_error = 'too large'").await;
+    let dashboard = Child::monitored("dashboard", &deployment.config, &[]);
+    let client = Client::of(&dashboard).await;
+
+    let overview = client.until("/?language=zh", "relay 已放弃发布这些事件").await;
+    let event = client.get("/event?id=e-1").await.body.replace("&quot;", "\"");
+
+    let card = overview.split_once("notice problem").unwrap().1;
+    let (shown, folded) = card.split_once("<details").unwrap();
+    assert_contains(shown, &["<a href=\"/dead\">查看死信</a>", "too large"]);
+    assert!(!shown.contains("consign ") && folded.contains("consign dead list"), "{card}");
+    assert_contains(&event, &["{\n  \"z\": 1.10,\n  \"a\": 2\n}", PAYLOAD]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn history_adds_up_ended_processes_without_a_dashboard_and_a_queue_of_dead_letters_is_an_alert() {
     const RECORDED: &str =
         "SELECT SUM(published + applied + dead) FROM consign_history WHERE step_micros = 10000000";
