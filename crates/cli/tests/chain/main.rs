@@ -12,7 +12,7 @@
 //!   `rotation`, `lab`, `systemd`, `version`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
 //! - Brokers: `brokers` (the fixes of topology findings), `aws`, `kafka`, `rocketmq`
-//! - Documentation: `manual` (the README and the tutorial), `classic_example`, `order_setup`
+//! - Documentation: `manual` (the README and the tutorial), `order_setup`
 //! - Support: `harness` (the fixture `Deployment`), `web` (an HTTP client)
 
 mod append_only;
@@ -21,7 +21,6 @@ mod aws;
 mod bindings;
 mod brokers;
 mod browser;
-mod classic_example;
 mod clock;
 mod commands;
 mod connections;

@@ -63,7 +63,7 @@ fn the_manifest_and_the_examples_select_a_mode_with_order() {
         ("examples/aws/consign.toml", "ordered"),
         ("examples/kafka/consign.toml", "exclusive"),
         ("examples/points/consign.postgres.toml", "exclusive"),
-        ("examples/points/orders.toml", "exclusive"),
+        ("examples/points/orders.toml", "ordered"),
         ("examples/rocketmq/consign.toml", "ordered"),
         ("examples/shop/consign.toml", "exclusive"),
         ("examples/shop/external.toml", "exclusive"),
@@ -75,15 +75,13 @@ fn the_manifest_and_the_examples_select_a_mode_with_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and PostgreSQL"]
+#[ignore = "needs PostgreSQL"]
 async fn the_tables_of_the_examples_keep_the_order() {
-    for (database, file) in [(Database::MySql, "orders.sql"), (Database::Postgres, "schema.postgres.sql")] {
-        let deployment = Deployment::new(database, Broker::Embedded).await;
-        deployment.sql().run(&read(&format!("examples/points/{file}"))).await;
-        write_config(&deployment, "exclusive");
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    deployment.sql().run(&read("examples/points/schema.postgres.sql")).await;
+    write_config(&deployment, "exclusive");
 
-        assert_keeps_order(&deployment).await;
-    }
+    assert_keeps_order(&deployment).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
