@@ -45,9 +45,3 @@ def test_guide_quotes_the_examples(guide: str) -> None:
             excerpts = (textwrap.dedent("".join(lines[i : i + length])) for i in range(len(lines)))
             is_quoted = length > 0 and textwrap.dedent(block["code"]) in excerpts
             assert is_quoted, f"{block['path']} does not contain:\n{block['code']}"
-
-
-def test_chinese_java_guide_has_the_same_code_blocks() -> None:
-    english, chinese = ((ROOT / f"docs/guides/{name}.md").read_text() for name in ("java", "java.zh-CN"))
-
-    assert BLOCK.findall(chinese) == BLOCK.findall(english)

@@ -43,11 +43,6 @@ def test_example_builds() -> None:
     PROJECT.check()
 
 
-def test_chinese_pages_have_the_same_code_blocks() -> None:
-    assert code_blocks(f"{PROJECT.path}/README.zh-CN.md") == code_blocks(README)
-    assert code_blocks("docs/guides/rocketmq.zh-CN.md", "核验现有的消费者") == GUIDE
-
-
 @on_mysql
 @pytest.mark.parametrize("setting", ["", 'message_ids = "rocketmq"'], ids=["event_ids", "native_ids"])
 def test_each_order_earns_its_points_once(database: Database, setting: str, tmp_path: Path) -> None:

@@ -77,7 +77,8 @@ usage: cargo xtask <command>
         run the simulator on new random seeds, a million by default (`test` uses fixed seeds)
   mutants [--json]
         disable each guard of the engines in turn and check that the simulator detects the bug
-  tidy                         check crate dependencies, file length, banned names and words, and SQL files
+  tidy                         check crate dependencies, file length, banned names and words, SQL files
+                               and translations
   fuzz [--target T] [--seconds N] [--seed N] [--json]
         run each fuzz target whose name starts with T for N seconds (default 600; `test --full` uses 2)
   torture [--database mysql|postgres] [--broker rabbitmq|kafka|sqs] [--short] [--rounds N] [--events N]

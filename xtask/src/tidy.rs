@@ -4,12 +4,14 @@
 //! - [`advice`]: every `doctor` finding has a test for its suggested fix.
 //! - [`arrows`]: allowed dependencies between crates. [`statements`]: the store's SQL files and drivers.
 //! - [`text`]: file length, module names and banned words. [`proofs`]: tests named in the indexes exist.
+//! - [`translations`]: a Chinese page has the headings and code blocks of its English page.
 
 mod advice;
 mod arrows;
 pub mod proofs;
 mod statements;
 mod text;
+mod translations;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -38,6 +40,7 @@ pub fn check() -> Result<()> {
         findings.extend(advice::check(&root, file, content));
     }
     findings.extend(statements::check(&files));
+    findings.extend(translations::check(&files));
     for finding in &findings {
         println!("{finding}");
     }

@@ -230,16 +230,6 @@ async fn doctor_has_no_warning_for_the_first_config_of_a_guide() {
 }
 
 #[test]
-fn the_chinese_pages_have_the_same_code_blocks() {
-    assert_eq!(blocks(CHINESE_README), blocks(README));
-    assert_eq!(blocks(include_str!("../../../../docs/tutorial.zh-CN.md")), blocks(TUTORIAL));
-    assert_eq!(
-        blocks(include_str!("../../../../docs/guides/replace-your-poller.zh-CN.md")),
-        blocks(POLLER_GUIDE)
-    );
-}
-
-#[test]
 fn sample_output_matches_whole_words_in_order() {
     assert!(shows("name new\noutbox  1 0\n", "name ...\noutbox 1 ..."));
     assert!(!shows("10 errors", "...\n0 errors") && !shows("7|1000", "7|100") && !shows("b a", "a ... b"));

@@ -77,11 +77,3 @@ async fn the_guides_recipe_splits_a_column_into_topic_and_tag() {
         assert_eq!(preview["messages"][0]["properties"]["tag"].as_str(), tag);
     }
 }
-
-#[test]
-fn the_chinese_guide_has_the_same_recipes() {
-    assert_eq!(
-        blocks(include_str!("../../../../../docs/guides/rocketmq.zh-CN.md")),
-        blocks(include_str!("../../../../../docs/guides/rocketmq.md"))
-    );
-}
