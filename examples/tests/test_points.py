@@ -14,7 +14,6 @@ import textwrap
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
 from urllib.request import ProxyHandler, build_opener
 from uuid import uuid4
 
@@ -95,9 +94,6 @@ class Reader:
         )
         assert ended.returncode == exit_code, f"consign {shlex.join(arguments)} printed:\n{ended.stdout}"
         return ended.stdout
-
-    def json(self, command: str, exit_code: int = 0) -> Any:
-        return json.loads(self.consign(*command.split(), "--json", exit_code=exit_code))
 
     def browse(self, url: str) -> str:
         browser = build_opener(ProxyHandler({}))
@@ -189,6 +185,20 @@ def test_page_lists_all_that_migrate_adds(reader: Reader) -> None:
 
 
 @pytest.mark.servers
+def test_page_lists_the_warnings_of_doctor(reader: Reader) -> None:
+    reader.follow(PAGE.split("\nCreate the exchange")[0])
+    reader.consign("topology", "apply", "--config", "points.toml")
+
+    reports = [
+        reader.consign("doctor", "--json", "--config", name) for name in ("orders.toml", "points.toml")
+    ]
+
+    findings = [finding for report in reports for finding in json.loads(report)["findings"]]
+    listed = re.findall(r"^\| `(\S+)`", section("Before you use your own tables"), re.MULTILINE)
+    assert {finding["code"] for finding in findings if finding["severity"] == "warning"} == set(listed)
+
+
+@pytest.mark.servers
 def test_each_order_awards_its_points_once(reader: Reader) -> None:
     until_dead_letter, rest = PAGE.split("\n### Repair the dead letter\n")
     reader.follow(until_dead_letter)
@@ -207,8 +217,3 @@ def test_each_order_awards_its_points_once(reader: Reader) -> None:
     assert reader.orders.rows(swept) == [("e-6",)]
     markers = reader.points.rows("SELECT event_id FROM consumed_operation ORDER BY event_id")
     assert markers == [("e-1",), ("e-4",), ("e-5",), ("e-6",), ("e-7",)]
-    findings = reader.json("doctor --config orders.toml")["findings"]
-    warnings = {finding["code"] for finding in findings if finding["severity"] == "warning"}
-    assert warnings == set(
-        re.findall(r"^\| `(\S+)`", section("Before you use your own tables"), re.MULTILINE)
-    )
