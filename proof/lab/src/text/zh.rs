@@ -62,7 +62,7 @@ pub const fn action(action: Action) -> &'static str {
         Action::Refused => "消息未被接收",
         Action::TimedOut => "等待回答超时",
         Action::Selected => "读取待发送的行",
-        Action::Claimed => "以租约认领该行",
+        Action::Claimed => "以租约领取该行",
         Action::MarkedSent => "行变为 SENT",
         Action::MarkedNew => "行又变回 NEW",
         Action::Fenced => "迟到的更新被拒绝：租约已过期",
@@ -128,7 +128,7 @@ pub const fn story(id: Scenario) -> Story {
             title: "两个 relay 读到同样的行",
             failure: "为了保险，或因为一次部署，第二个 relay 启动了。两个都读取 NEW 的行并发布。",
             naive: "两个 relay 各自 SELECT 状态为 NEW 的行，发布，再标记 SENT。",
-            consign: "认领时用 SKIP LOCKED 加锁（SQLite 用写锁），并以租约只交给一个 relay。",
+            consign: "领取时用 SKIP LOCKED 加锁（SQLite 用写锁），并以租约只交给一个 relay。",
         },
         Scenario::DurableWithoutConfirms => Story {
             title: "持久队列，但没有发布确认",
@@ -161,10 +161,10 @@ pub const fn story(id: Scenario) -> Story {
             consign: "超时是结果未知，绝不是 SENT；通向 SENT 的类型必须携带证明。",
         },
         Scenario::SettleWithoutToken => Story {
-            title: "停顿的 relay 迟到结算",
+            title: "relay 停顿后的迟到更新",
             failure: "一个 relay 停顿超过租约：长时间垃圾回收、机器冻结。另一个接手并完成，随后前者恢复，写下它仍然相信的状态。",
-            naive: "只按行 id 结算：它写的 NEW 覆盖了对方的 SENT，消息再次发出。",
-            consign: "每次认领都有新的随机令牌，结算必须带上它；迟到的结算不改动任何行，并计为被 fence。",
+            naive: "只按行 id 更新：它写的 NEW 覆盖了对方的 SENT，消息再次发出。",
+            consign: "每次领取都有新的随机令牌，记录结果时必须带上它；迟到的更新被拦截，不改动任何行。",
         },
         Scenario::HalfThenDied => Story {
             title: "半消息之后、提交之前崩溃",
