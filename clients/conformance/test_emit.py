@@ -84,6 +84,20 @@ def test_event_has_a_delay_a_routing_key_and_a_business_key(service: Service) ->
     assert keys == ["eu.orders", order.key, None]
 
 
+@pytest.mark.parametrize("delay_ms", [-1, -2 * 365 * 86_400_000])
+def test_due_time_in_the_past_means_now(service: Service, delay_ms: int) -> None:
+    order = Order()
+
+    assert "id" in emit(service, order, delay_ms=delay_ms)
+
+    table = f"{service.prefix}outbox_event"
+    ((available_at, created_at),) = service.database.rows(
+        f"SELECT available_at, created_at FROM {table} WHERE event_type = '{order['id']}'"
+    )
+    assert abs(available_at - created_at) < timedelta(minutes=1)
+    assert service.stored(order)[0] == 1
+
+
 def test_serialized_json_is_not_encoded_again(service: Service) -> None:
     order, text = Order(), '{"b": 12345678901234567890, "a": "é"}'
 
@@ -98,8 +112,7 @@ def test_invalid_json_and_invalid_delays_are_refused(service: Service) -> None:
     for text in ("", '{"a": 1', "{} {}", "NaN"):
         reply = service.ask("emit", sql=order["sql"][0], end="commit", type=order["id"], payload_json=text)
         assert "JSON" in reply["error"], text
-    for delay_ms in (-1, 200 * 365 * 86_400_000):
-        assert "delay" in emit(service, order, delay_ms=delay_ms)["error"]
+    assert "delay" in emit(service, order, delay_ms=200 * 365 * 86_400_000)["error"]
     assert events(service, order["id"]) == []
 
 

@@ -5,6 +5,7 @@ import sys
 from sqlalchemy import URL
 
 from projects import VERSION, Command, Project, Variant, lint_python, sqlalchemy_url
+from workers import Program
 
 UV = [sys.executable, "-m", "uv", "--quiet"]
 WHEEL = f"dist/consign_outbox-{VERSION}-py3-none-any.whl"
@@ -39,4 +40,19 @@ VARIANTS = [
     Variant("python", "django", ("view",), PROGRAM, launch, full=True),
     Variant("python", "flask", ("wsgi",), PROGRAM, launch, full=True),
     Variant("python", "psycopg", ("wsgi",), PROGRAM, launch, ("postgres",), full=True),
+]
+
+
+WORKERS = [
+    Program(
+        "python",
+        library,
+        PROGRAM,
+        [sys.executable, "worker.py"],
+        sqlalchemy_url,
+        {"LIBRARY": library},
+        ("postgres",) if library == "psycopg" else ("postgres", "mysql"),
+        is_main=library == "sqlalchemy",
+    )
+    for library in ("sqlalchemy", "asyncio", "django", "flask", "psycopg")
 ]

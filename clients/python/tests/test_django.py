@@ -106,6 +106,21 @@ def test_explicit_joins_allow_once_in_the_transaction_of_a_test_case() -> None:
     assert (result.testsRun, result.errors, result.failures, sale.stored()) == (1, [], [], NOTHING)
 
 
+def test_emit_in_only_a_test_cases_transaction_warns_without_the_app(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    class Case(django.test.TestCase):
+        def test_view(self) -> None:
+            with transaction.atomic():
+                emit("Guarded", {}, schema=SCHEMA)
+            emit("Unguarded", {}, schema=SCHEMA)
+
+    result = unittest.TestSuite([Case("test_view")]).run(unittest.TestResult())
+
+    assert (result.testsRun, result.errors, result.failures) == (1, [], [])
+    assert "emit('Unguarded'), which fails in production" in caplog.text and "'Guarded'" not in caplog.text
+
+
 if IS_MYSQL:
 
     def test_outer_block_raises_if_its_transaction_ended_inside_once() -> None:

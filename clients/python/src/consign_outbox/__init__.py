@@ -8,6 +8,7 @@ see `consign_outbox.driver`. `consign_outbox.testing` has the test helpers.
 from ._event import Json
 from ._message import Message, current_message
 from ._result import Conflict, Outcome, PartlyApplied, Reject, Result, RetryLater
+from ._worker.options import WorkerError, WorkerOptions
 
 __all__ = [
     "Conflict",
@@ -18,5 +19,7 @@ __all__ = [
     "Reject",
     "Result",
     "RetryLater",
+    "WorkerError",
+    "WorkerOptions",
     "current_message",
 ]

@@ -2,10 +2,12 @@
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Any, Generic, NoReturn, TypeVar
 from uuid import uuid4
+
+from ._worker.url import refuse
 
 Transaction = TypeVar("Transaction")
 Rows = Sequence[Sequence[Any]]
@@ -105,6 +107,28 @@ class Driver(ABC, Generic[Transaction]):
         """
         guard.is_used = True
         yield transaction
+
+    # Only the package's own drivers override the following methods.
+
+    def _default_schema(self) -> str | None:
+        """Returns the schema of consign's tables, for a caller that names none."""
+        return None
+
+    def _derive_url(self, transaction: Transaction, database: str, user: str) -> str:
+        """Returns the URL with which the worker's child connects."""
+        refuse("the inbox has a driver of your own")
+
+    def _pool_size(self, transaction: Transaction) -> int | None:
+        """Returns the most connections that handlers can have at once, if that is known."""
+        return None
+
+    def _push_scope(self) -> Callable[[], AbstractContextManager[object]]:
+        """Returns what surrounds each push in a worker, in place of a web framework's request cycle."""
+        return nullcontext
+
+    def _thread_scope(self) -> AbstractContextManager[object]:
+        """Surrounds all pushes of one of the worker's threads."""
+        return nullcontext()
 
 
 def is_write(sql: str) -> bool:

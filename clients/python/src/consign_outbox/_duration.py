@@ -13,3 +13,9 @@ def seconds(name: str, duration: Duration) -> float:
     if not 0 <= value <= DURATION_MAX.total_seconds():
         raise ValueError(f"{name} is {value} seconds, but must be between 0 and {DURATION_MAX.days} days")
     return value
+
+
+def seconds_until_due(delay: Duration) -> float:
+    """A due time in the past means now."""
+    value = delay.total_seconds() if isinstance(delay, timedelta) else delay
+    return 0 if value < 0 else seconds("delay", value)

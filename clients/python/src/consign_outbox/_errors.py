@@ -25,6 +25,10 @@ def database_code(error: BaseException) -> str | None:
             return str(cause.args[0])
         if state := getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None):
             return str(state)
+        # pg8000 passes the fields of the server's error message, in which C is the code.
+        fields = cause.args[0] if type(cause).__module__.startswith("pg8000.") and cause.args else None
+        if isinstance(fields, dict) and "C" in fields:
+            return str(fields["C"])
     return None
 
 

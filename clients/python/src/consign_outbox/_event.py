@@ -11,7 +11,7 @@ from typing import NoReturn, TypedDict
 from uuid import UUID, uuid4
 
 from ._driver import Driver, Transaction, is_postgres
-from ._duration import Duration, seconds
+from ._duration import Duration, seconds_until_due
 from ._log import Warnings
 
 try:
@@ -59,7 +59,8 @@ class EventOptions(TypedDict, total=False):
     business_key: str
     """Sent as a header, and available in the routing keys of consign's routes."""
     delay: Duration
-    """How long the event waits before it is published, by the database's clock. A number counts seconds."""
+    """How long the event waits before it is published, by the database's clock. A number counts seconds.
+    With a negative delay, the event is due at once."""
     event_id: str
     """Default: a random UUID."""
     headers: Mapping[str, str]
@@ -74,6 +75,10 @@ def qualify(schema: str | None, table: str) -> str:
     if schema is not None and not re.fullmatch(r"[a-z_][a-z0-9_]{0,62}", schema):
         raise ValueError(f"invalid schema {schema!r}: use up to 63 lower-case letters, digits and _")
     return f"{schema}.{table}" if schema else table
+
+
+def outbox_table(driver: Driver[Transaction], schema: str | None) -> str:
+    return qualify(driver._default_schema() if schema is None else schema, "outbox_event")
 
 
 def encode(payload: object) -> str:
@@ -116,13 +121,13 @@ def insert_event(
     row = _build_row(event_type, payload, options)
     columns = {"route_key" if name == "routing_key" else name: f"%({name})s" for name in row}
     if (delay := options.get("delay")) is not None:
-        row["delay"] = round(seconds("delay", delay) * 1_000_000)
+        row["delay"] = round(seconds_until_due(delay) * 1_000_000)
         columns["available_at"] = (
             "statement_timestamp() + CAST(%(delay)s AS BIGINT) * INTERVAL '1 microsecond'"
             if on_postgres
             else "NOW(6) + INTERVAL %(delay)s MICROSECOND"
         )
-    table = qualify(options.get("schema"), "outbox_event")
+    table = outbox_table(driver, options.get("schema"))
     sql = f"INSERT INTO {table} ({', '.join(columns)}) VALUES ({', '.join(columns.values())})"
     driver.execute(transaction, sql, row)
     return str(row["event_id"])

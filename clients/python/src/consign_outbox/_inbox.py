@@ -4,10 +4,11 @@ import codecs
 import hashlib
 import inspect
 import json
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
-from typing import Any, Generic, Literal, TypedDict, TypeVar, Unpack
+from typing import Any, Generic, Literal, NoReturn, TypedDict, TypeVar, Unpack
 
 from ._callers import Callers
 from ._driver import Driver, Guard, Transaction
@@ -21,6 +22,9 @@ from ._log import Warnings, log
 from ._markers import Isolation, Marker, Markers, partly_applied
 from ._message import Headers, Label, Message, decode_message, handling
 from ._result import Conflict, Outcome, PartlyApplied, Reject, Result, RetryLater
+from ._worker.options import Invocation, WorkerOptions, exiting_on_error, parse_command_line
+from ._worker.store import find_store
+from ._worker.supervisor import Supervisor
 
 # consign's own marker for a pushed message has the consumer's name. Under that name, the handler would take
 # every request for a duplicate.
@@ -94,7 +98,8 @@ class BaseInbox(Generic[Transaction]):
         self._driver = driver
         self._warnings = Warnings()
         self._callers = Callers()
-        self._markers = Markers(driver, options.get("schema"), options.get("isolation"), self._warnings)
+        self._schema = options.get("schema")
+        self._markers = Markers(driver, self._schema, options.get("isolation"), self._warnings)
         self._failures = Failures(
             options.get("attempts_max", 8),
             seconds("retry_delay", options.get("retry_delay", 1)),
@@ -342,6 +347,9 @@ class BaseInbox(Generic[Transaction]):
         )
         return current
 
+    def _create_supervisor(self, invocation: Invocation) -> Supervisor:
+        return Supervisor(self.name, invocation, find_store(self._driver, self._schema, invocation))
+
     def _warn(self, text: str) -> None:
         self._warnings.warn(f"consumer {self.name!r}: {text}")
 
@@ -350,6 +358,31 @@ class SyncInbox(BaseInbox[Transaction]):
     def handle(self, message_id: Label, event_type: Label, body: bytes, headers: Headers = None) -> Result:
         """Applies a message from your own broker loop. `Result.action` says what to do with the message."""
         return self._handle(message_id, event_type, body, headers, pushed=False)
+
+    def run_worker(self, **options: Unpack[WorkerOptions]) -> None:
+        """Runs the handlers for the outbox's events, with consign as a child process.
+
+        Returns after SIGTERM or Ctrl-C, when the running handlers have finished. Raises `WorkerError` if
+        consign cannot start, or fails.
+        """
+        self._invoke(Invocation(options))
+
+    def main(self, arguments: Sequence[str] | None = None, **options: Unpack[WorkerOptions]) -> NoReturn:
+        """Runs the worker, or the consign command in the arguments, such as `status`, and exits."""
+        with exiting_on_error():
+            self._invoke(parse_command_line(arguments, options))
+        sys.exit(0)
+
+    def _invoke(self, invocation: Invocation) -> None:
+        supervisor = self._create_supervisor(invocation)
+        push_scope = self._driver._push_scope()
+
+        def handle(message_id: str, event_type: str, body: bytes, headers: Headers) -> Result:
+            with push_scope():
+                return self._handle(message_id, event_type, body, headers)
+
+        with supervisor.catching_signals():
+            supervisor.run(handle, self._driver._thread_scope)
 
 
 def _rejection(error: Reject) -> Result:

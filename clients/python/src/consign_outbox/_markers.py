@@ -15,6 +15,7 @@ from ._result import Conflict, PartlyApplied
 
 # A marker has such a fingerprint until its handler has returned.
 PROVISIONAL = "partial:"
+_TABLE = "consumed_operation"
 _DENIED = ("42501", "1142", "1143")
 _WHERE = "WHERE consumer_name = %(name)s AND business_key = %(key)s"
 
@@ -50,10 +51,14 @@ class Markers(Generic[Transaction]):
         if isolation not in (None, *get_args(Isolation)):
             raise ValueError(f"invalid isolation {isolation!r}: use one of {get_args(Isolation)}")
         self._driver = driver
-        self._table = qualify(schema, "consumed_operation")
+        self._named_table = schema is not None and qualify(schema, _TABLE)
         self._isolation = isolation
         self._warnings = warnings
         self._may_update: bool | None = None
+
+    @property
+    def _table(self) -> str:
+        return self._named_table or qualify(self._driver._default_schema(), _TABLE)
 
     def apply(
         self, marker: Marker, work: Callable[[Transaction], object], within: Transaction | None

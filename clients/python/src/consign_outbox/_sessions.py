@@ -5,17 +5,18 @@ import re
 import sys
 import weakref
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from typing import Any, NoReturn, cast
 
-from sqlalchemy import Connection, CursorResult, event, table, text, update
+from sqlalchemy import Connection, CursorResult, Engine, QueuePool, event, table, text, update
 from sqlalchemy.exc import UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin, scoped_session
 
-from ._driver import Driver, Guard, Rows, Values
+from ._driver import Driver, Guard, Rows, Values, is_postgres
 from ._errors import unsupported
 from ._log import log
 from ._scoped import refusing_other_sessions
+from ._worker.url import Parameters, is_libpq, libpq_url, mysql_url, postgres_url, refuse
 
 _UNCOMMITTED_NAMES_MAX = 10
 # Makes a session whose `get_bind` sends reads to a replica choose the primary. It is never executed.
@@ -114,6 +115,54 @@ class SessionDriver(Driver[Session]):
             yield transaction
             if not guard.refusal:
                 transaction.flush()
+
+    def _derive_url(self, transaction: Session, database: str, user: str) -> str:
+        connection = _connection(transaction)
+        arguments = _connect_arguments(connection.engine)
+        if is_libpq(raw := connection.connection.driver_connection):
+            return libpq_url(raw, arguments or {})
+        if not arguments:
+            refuse("the engine gets its connections from a function of your own")
+        if is_postgres(connection.dialect.name):
+            return postgres_url(arguments, database, user)
+        return mysql_url(arguments, database)
+
+    def _pool_size(self, transaction: Session) -> int | None:
+        pool = _connection(transaction).engine.pool
+        overflow = getattr(pool, "_max_overflow", -1)  # -1 is no limit
+        return pool.size() + overflow if isinstance(pool, QueuePool) and overflow >= 0 else None
+
+    def _push_scope(self) -> Callable[[], AbstractContextManager[object]]:
+        sessions, flask = self.sessions, sys.modules.get("flask")
+        app = flask.current_app._get_current_object() if flask and flask.has_app_context() else None
+
+        @contextmanager
+        def scope() -> Iterator[None]:
+            with app.app_context() if app else nullcontext():
+                try:
+                    yield
+                finally:
+                    if isinstance(sessions, scoped_session):
+                        sessions.remove()
+
+        return scope
+
+
+def _connect_arguments(engine: Engine) -> Parameters | None:
+    """Opens a connection to see the driver's arguments, because the engine's URL lacks `connect_args`."""
+    seen: list[Parameters] = []
+
+    def record(_: object, __: object, positional: object, named: Parameters) -> None:
+        seen.append({**named, "dsn": positional} if positional else dict(named))
+
+    pool = engine.pool.recreate()
+    event.listen(engine, "do_connect", record)
+    try:
+        pool.connect().close()
+    finally:
+        event.remove(engine, "do_connect", record)
+        pool.dispose()
+    return seen[0] if seen else None
 
 
 def resolve(db: object) -> Session | Connection:

@@ -14,6 +14,7 @@ from ._driver import Driver, Guard, Rows, Values
 from ._errors import unsupported
 from ._event import EventOptions, insert_event
 from ._inbox import InboxOptions
+from ._worker.url import libpq_url
 
 __all__ = ["Inbox", "emit"]
 
@@ -95,6 +96,13 @@ class _PsycopgDriver(Driver[Connection[Any]]):
         finally:
             transaction.cursor_factory = factory
             guarded._end()
+
+    def _derive_url(self, transaction: Connection[Any], database: str, user: str) -> str:
+        return libpq_url(transaction, {})
+
+    def _pool_size(self, transaction: Connection[Any]) -> int | None:
+        pool = getattr(self._connect, "__self__", None)
+        return getattr(pool, "max_size", None) or None  # 0 is no limit
 
 
 class _GuardedConnection:

@@ -1,10 +1,12 @@
 """Events and handlers on SQLAlchemy's asyncio extension."""
 
+import asyncio
 import functools
 import inspect
-from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import contextmanager
-from typing import Any, Unpack
+import sys
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any, NoReturn, Unpack
 
 from sqlalchemy import util
 from sqlalchemy.ext.asyncio import (
@@ -26,6 +28,7 @@ from ._inbox import BaseInbox, InboxOptions
 from ._message import Headers, Label
 from ._result import Result
 from ._sessions import SessionDriver, expect_commit
+from ._worker.options import Invocation, WorkerError, WorkerOptions, exiting_on_error, parse_command_line
 
 __all__ = ["Inbox", "emit"]
 
@@ -65,6 +68,7 @@ class Inbox(BaseInbox[Session]):
                 sessions, "SQLAlchemy's AsyncEngine, async_sessionmaker or async_scoped_session"
             )
         super().__init__(name, _AsyncDriver(sessions), **options)
+        self._sessions = sessions
 
     async def handle(
         self, message_id: Label, event_type: Label, body: bytes, headers: Headers = None
@@ -97,6 +101,47 @@ class Inbox(BaseInbox[Session]):
     def asgi(self, secret: str) -> AsgiApp:
         """Returns an ASGI application for the messages that consign pushes."""
         return AsgiApp(secret, lambda *message: util.greenlet_spawn(self._handle, *message))
+
+    async def run_worker(self, **options: Unpack[WorkerOptions]) -> None:
+        """Runs the handlers for the outbox's events in this event loop, with consign as a child process.
+
+        Ends after SIGTERM, Ctrl-C or a cancellation, when the running handlers have finished. Raises
+        `WorkerError` if consign cannot start, or fails.
+        """
+        await self._invoke(Invocation(options))
+
+    def main(self, arguments: Sequence[str] | None = None, **options: Unpack[WorkerOptions]) -> NoReturn:
+        """Runs the worker, or the consign command in the arguments, such as `status`, and exits.
+
+        This starts an event loop, so do not await it.
+        """
+        with exiting_on_error():
+            asyncio.run(self._invoke(parse_command_line(arguments, options)))
+        sys.exit(0)
+
+    async def _invoke(self, invocation: Invocation) -> None:
+        supervisor = await util.greenlet_spawn(self._create_supervisor, invocation)
+        loop = asyncio.get_running_loop()
+
+        def handle(*message: Any) -> Result:
+            return asyncio.run_coroutine_threadsafe(self._handle_push(*message), loop).result()
+
+        with supervisor.catching_signals():
+            running = loop.run_in_executor(None, supervisor.run, handle)
+            try:
+                await asyncio.shield(running)
+            finally:
+                while not running.done():  # the handlers need this loop during the drain
+                    supervisor.stop()
+                    with suppress(asyncio.CancelledError, WorkerError):
+                        await asyncio.shield(running)
+
+    async def _handle_push(self, *message: Any) -> Result:
+        try:
+            return await util.greenlet_spawn(self._handle, *message)
+        finally:
+            if isinstance(self._sessions, async_scoped_session):
+                await self._sessions.remove()
 
     def _call(self, function: Callable[..., Any], transaction: Session, *arguments: object) -> object:
         returned = function(async_session(transaction), *arguments)

@@ -13,7 +13,7 @@ from uuid import uuid4
 
 from ._driver import Driver, is_postgres
 from ._errors import unsupported
-from ._event import encode, qualify
+from ._event import encode, outbox_table
 from ._inbox import BaseInbox, SyncInbox
 from ._markers import Undo
 from ._message import Headers, decode_message
@@ -120,7 +120,7 @@ def assert_emitted(
         driver, db = _find_driver(db)
     is_postgres(driver.dialect(db))
     # CONCAT returns text for every type of column, on both databases.
-    sql = f"SELECT CONCAT(payload, '') FROM {qualify(schema, 'outbox_event')} WHERE event_type = %(type)s"
+    sql = f"SELECT CONCAT(payload, '') FROM {outbox_table(driver, schema)} WHERE event_type = %(type)s"
     payloads = [json.loads(text or "null") for (text,) in driver.query(db, sql, {"type": event_type})]
     matching = [each for each in payloads if payload is ... or each == json.loads(encode(payload))]
     if len(matching) != 1:
@@ -136,9 +136,9 @@ def _find_driver(db: Any) -> tuple[Driver[Any], Any]:
 
         return psycopg._STATEMENTS, db
     if hasattr(db, "in_atomic_block"):
-        from . import django
+        from .django._driver import DjangoDriver
 
-        return django._DjangoDriver(db.alias), db
+        return DjangoDriver(db.alias), db
     if "sqlalchemy" in sys.modules:
         from . import _sessions, sqlalchemy
 

@@ -1,0 +1,466 @@
+"""The worker, which runs an inbox's handlers with consign as its child process."""
+
+import os
+import re
+import signal
+import socket
+import stat
+import tomllib
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import closing
+from http.client import HTTPConnection
+from pathlib import Path
+from urllib.parse import urlsplit
+from urllib.request import ProxyHandler, build_opener
+from uuid import uuid4
+
+import pytest
+
+import variants_python
+from servers import DEADLINE_SECONDS, Database, reserved_port
+from service import running
+from workers import Program, Site, Worker, command_line, is_running
+
+pytestmark = pytest.mark.servers
+
+# Add a language's programs here.
+PROGRAMS = [*variants_python.WORKERS]
+
+# Plain CI also runs such a test on MySQL, and with the programs for further libraries on PostgreSQL.
+everywhere = pytest.mark.everywhere
+# No handler reaches this timeout, and no drain ends by it.
+PATIENT = 600
+BROKER_RELAY = """
+store = {{ url = "${{DATABASE_URL}}"{schema} }}
+destination.main = {{ type = "embedded", path = "queues.db", queue = [{{ name = "q", bindings = ["#"] }}] }}
+route = [{{ event_type = "*", destination = "main" }}]
+"""
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    is_everywhere = metafunc.definition.get_closest_marker("everywhere") is not None
+    only = metafunc.definition.get_closest_marker("only_worker")
+    cases = []
+    for program in PROGRAMS:
+        for kind in program.databases:
+            actual = {"language": program.language, "library": program.library, "database": kind}
+            if only and any(actual[name] not in allowed.split() for name, allowed in only.kwargs.items()):
+                continue
+            is_plain = (any if is_everywhere else all)([program.is_main, kind == "postgres"])
+            marks = [] if is_plain else [pytest.mark.full]
+            cases.append(pytest.param((program, kind), marks=marks, id="-".join(actual.values())))
+    metafunc.parametrize("empty_site", cases, indirect=True)
+
+
+@pytest.fixture
+def empty_site(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Site]:
+    """A database without consign's tables."""
+    program: Program
+    program, kind = request.param
+    program.project.prepare()
+    database = Database(kind, f"worker_{uuid4().hex[:12]}")
+    try:
+        with closing(Site(program, database, tmp_path)) as site:
+            yield site
+    finally:
+        database.drop()
+
+
+@pytest.fixture
+def site(empty_site: Site) -> Site:
+    empty_site.create_tables()
+    return empty_site
+
+
+def start_with_running_handler(site: Site, **fields: object) -> tuple[Worker, str]:
+    job = site.emit("Job", "", **site.held, **fields)
+    worker = site.start(timeout_seconds=PATIENT)
+    site.until_started(1)
+    return worker, job
+
+
+def until_draining(site: Site, worker: Worker) -> None:
+    site.until("the drain", lambda: "draining" in worker.output)
+
+
+def derived_config(site: Site) -> Path:
+    (config,) = site.temporary.glob("*/consign.toml")
+    return config
+
+
+@everywhere
+def test_each_event_is_applied_once(site: Site) -> None:
+    jobs = [site.emit(event_type) for event_type in ("Job", "Other") * 10]
+    # The worker must use neither this config nor this proxy.
+    with reserved_port() as port:
+        stray = {
+            "CONSIGN_CONFIG": str(site.folder / "missing.toml"),
+            "HTTP_PROXY": f"http://127.0.0.1:{port}",
+        }
+        worker = site.start(variables=stray)
+        site.until_all_sent()
+        site.resend_all()
+        site.until_all_sent()
+
+    worker.process.terminate()
+    assert worker.wait() == 0
+    assert sorted(site.effects()) == sorted(jobs)
+    assert [name for name, *_ in site.markers()] == ["jobs:pushed"] * len(jobs)
+    assert not list(site.temporary.glob("*/consign.toml"))
+
+
+def test_concurrency_is_reached_and_not_exceeded(site: Site) -> None:
+    jobs = [site.emit(**site.held) for _ in range(9)]
+
+    site.start(concurrency=3, timeout_seconds=PATIENT)
+    site.until_started(3)
+    site.run("status")  # gives a fourth handler time to start
+
+    assert len(site.starts()) == 3
+    site.release()
+    site.until_all_sent()
+    assert sorted(site.effects()) == sorted(jobs)
+
+
+def test_ordered_event_waits_for_the_earlier_one_of_its_aggregate(site: Site) -> None:
+    ordered = [site.emit(aggregate="a", **site.held), *(site.emit(aggregate="a") for _ in range(5))]
+    other = site.emit(aggregate="b")
+
+    site.start(ordered=True, create_tables=True, timeout_seconds=PATIENT)
+    site.until("the other aggregate", lambda: site.events()[other], "SENT")
+    site.until_started(1)
+
+    assert site.effects() == [other]
+    site.release()
+    site.until_all_sent()
+    assert site.effects() == [other, *ordered]
+
+
+def test_handler_that_exceeds_the_timeout_is_applied_once(site: Site) -> None:
+    job = site.emit(**site.held)
+
+    site.start(timeout_seconds=1)
+    site.until_started(1)
+    site.until("the timeout", lambda: site.events("last_error")[job] is not None)
+    site.release()
+
+    site.until_all_sent()
+    assert (site.effects(), len(site.starts())) == ([job], 1)
+
+
+def test_timeout_sets_the_lease_and_the_drain(empty_site: Site) -> None:
+    usual = tomllib.loads(empty_site.run("config").stdout.read_text())
+    longer = tomllib.loads(empty_site.run("config", timeout_seconds=300, retention_days=9).stdout.read_text())
+
+    relay = longer["relay"]
+    assert relay["publish_deadline_seconds"] == 300
+    assert relay["lease_seconds"] >= 305 and relay["drain_seconds"] >= 300
+    assert longer["outbox"][0]["retention_days"] == 9
+    assert "retention" not in repr(usual) and "dashboard" not in usual
+
+
+def test_workers_share_the_work_and_a_killed_one_loses_nothing(site: Site) -> None:
+    first, second = (site.start(concurrency=2, timeout_seconds=PATIENT) for _ in range(2))
+    both = {first.process.pid: 2, second.process.pid: 2}
+    jobs = []
+
+    def add_job_and_count_handlers() -> dict[int, int]:
+        jobs.append(site.emit(**site.held))
+        return Counter(site.starts())
+
+    site.until("two handlers in each worker", add_job_and_count_handlers, both)
+    for pid in (first.child(), first.process.pid):  # as if the machine had failed
+        os.kill(pid, signal.SIGKILL)
+    first.wait()
+    # The leases of the other worker end too, which may only cause duplicates.
+    site.database.execute(
+        f"UPDATE {site.prefix}outbox_event SET locked_until = created_at WHERE status = 'SENDING'"
+    )
+    site.release()
+
+    site.until_all_sent()
+    assert sorted(site.effects()) == sorted(jobs)
+
+
+def test_outbox_of_another_inbox_is_refused_until_it_is_taken_over(site: Site) -> None:
+    site.run_until_idle()
+    job, site.name = site.emit(), "billing"
+
+    refusal = site.run_until_idle(code=2).output
+
+    assert "jobs" in refusal and re.search("take.?over", refusal, re.IGNORECASE)
+    assert site.events() == {job: "NEW"}
+    site.run_until_idle(take_over=True)
+    site.run_until_idle()
+    assert site.effects() == [job]
+
+
+@pytest.mark.only_worker(database="postgres")
+def test_schema_gives_a_second_inbox_its_own_outbox(empty_site: Site) -> None:
+    site = empty_site
+    site.schema, site.prefix = "public", "public."
+    site.run_until_idle(create_tables=True)
+    other = site.emit()
+    site.name, site.schema, site.prefix = "billing", "billing", "billing."
+
+    site.run_until_idle(create_tables=True)
+
+    assert site.events() == {}
+    assert site.database.rows("SELECT event_id, status FROM public.outbox_event") == [(other, "NEW")]
+
+
+def test_outbox_of_a_brokers_relay_is_refused(site: Site) -> None:
+    config = BROKER_RELAY.format(schema=site.schema and f', schema = "{site.schema}"')
+    site.consign(config, "topology", "apply")
+    site.consign(config, "run", "--until-idle", "--timeout", f"{DEADLINE_SECONDS}s")
+    job = site.emit()
+
+    refusal = site.run_until_idle(code=2).output
+
+    assert re.search("take.?over", refusal, re.IGNORECASE)
+    assert site.events() == {job: "NEW"}
+
+
+@pytest.mark.parametrize("how", ["SIGTERM", "Ctrl-C", "SIGTERM to both"])
+def test_signal_lets_the_running_handler_finish(site: Site, how: str) -> None:
+    worker, job = start_with_running_handler(site)
+    child = worker.child()
+
+    if how == "Ctrl-C":
+        os.killpg(worker.process.pid, signal.SIGINT)
+    else:
+        worker.process.terminate()
+    if how == "SIGTERM to both":  # as systemd does
+        os.kill(child, signal.SIGTERM)
+    until_draining(site, worker)
+    site.release()
+
+    assert worker.wait() == 0
+    assert (site.effects(), site.events(), is_running(child)) == ([job], {job: "SENT"}, False)
+
+
+def test_second_signal_ends_both_processes_at_once(site: Site) -> None:
+    worker, _ = start_with_running_handler(site)
+    child = worker.child()
+
+    worker.process.terminate()
+    until_draining(site, worker)
+
+    def signal_again() -> bool:  # signals in quick succession count as one
+        worker.process.terminate()
+        return is_running(child)
+
+    site.until("consign to end", signal_again, False)
+    if site.program.library == "asyncio":  # Python waits for the thread in which that program's handler waits
+        site.release()
+
+    assert worker.wait() != 0
+    assert site.effects() == []
+
+
+def test_consign_ends_with_a_killed_worker(site: Site) -> None:
+    # A Python handler also forks a process, which inherits the pipe and outlives the worker.
+    worker, job = start_with_running_handler(site, fork=site.held["wait_for"])
+    child = worker.child()
+
+    worker.process.kill()
+
+    site.until("consign to end", lambda: is_running(child), False)
+    site.release()
+    site.run_until_idle()
+    assert site.effects() == [job]
+
+
+def test_worker_fails_with_a_killed_consign(site: Site) -> None:
+    worker, _ = start_with_running_handler(site)
+
+    os.kill(worker.child(), signal.SIGKILL)
+    site.release()
+
+    assert worker.wait() != 0
+    assert "consign" in worker.stderr.read_text().splitlines()[-1]
+
+
+def test_until_idle_fails_at_its_time_limit(site: Site) -> None:
+    job = site.emit("Unknown")
+
+    site.run("--until-idle", "--timeout", "1s", code=3)
+
+    assert site.events()[job] != "SENT"
+
+
+def test_missing_binary_is_one_clear_error(empty_site: Site) -> None:
+    empty_site.binary.unlink()
+
+    worker = empty_site.start()
+
+    assert worker.wait() != 0
+    (error,) = worker.output.splitlines()
+    assert "consign-outbox-cli" in error and "PATH" in error
+
+
+@pytest.mark.parametrize("script", ["""echo '{"data_format": 8, "version": "0.1.0"}'""", "exit 2"])
+def test_old_binary_is_one_clear_error(empty_site: Site, script: str) -> None:
+    empty_site.binary.unlink()
+    empty_site.binary.write_text(f"#!/bin/sh\n{script}\n")
+    empty_site.binary.chmod(0o755)
+
+    worker = empty_site.start()
+
+    assert worker.wait() != 0
+    (error,) = worker.output.splitlines()
+    assert "too old" in error
+
+
+def test_missing_tables_are_one_clear_error(empty_site: Site) -> None:
+    worker = empty_site.start()
+
+    assert worker.wait() != 0
+    assert len(re.findall("error", worker.output, re.IGNORECASE)) == 1
+    assert "migrate" in worker.output and "Traceback" not in worker.output
+
+
+def test_workers_that_start_together_create_the_tables(empty_site: Site) -> None:
+    arguments = ("--until-idle", "--timeout", f"{DEADLINE_SECONDS}s")
+
+    workers = [empty_site.start(*arguments, create_tables=True) for _ in range(3)]
+
+    assert [worker.wait() for worker in workers] == [0, 0, 0]
+    assert (empty_site.events(), empty_site.markers()) == ({}, set())
+
+
+@pytest.mark.only_worker(database="postgres")
+def test_password_and_secret_stay_private(site: Site) -> None:
+    user, marker = f"user_{uuid4().hex[:12]}", uuid4().hex
+    password = f"{marker} @/?#%&$é"
+    site.database.execute(f"CREATE USER {user} SUPERUSER PASSWORD '{password}'")
+    try:
+        site.url = site.url.set(username=user, password=password)
+        worker, _ = start_with_running_handler(site)
+        folder = derived_config(site).parent
+        secret = (folder / "webhook.key").read_text().strip().removeprefix("whsec_")
+
+        assert marker in Path(f"/proc/{worker.child()}/environ").read_text()
+        assert {stat.S_IMODE(path.stat().st_mode) & 0o077 for path in (folder, *folder.iterdir())} == {0}
+        visible = [
+            command_line(worker.process.pid),
+            command_line(worker.child()),
+            derived_config(site).read_text(),
+        ]
+        site.release()
+        worker.process.terminate()
+        assert worker.wait() == 0
+        visible += [worker.output, site.run("config").output, site.run("doctor").output]
+        assert [text for text in visible if marker in text or secret in text] == []
+    finally:
+        site.database.execute(f"DROP USER {user}")
+
+
+def test_server_refuses_what_consign_has_not_signed(site: Site) -> None:
+    first = site.emit()
+    site.start()
+    site.until_all_sent()
+    port = urlsplit(tomllib.loads(derived_config(site).read_text())["consumer"][0]["push_to"]).port
+    assert port
+
+    def post(body: bytes) -> int:
+        headers = {"Consign-Event-Type": "Job", "webhook-id": "1", "webhook-signature": "v1,AAAA"}
+        with closing(HTTPConnection("127.0.0.1", port, timeout=DEADLINE_SECONDS)) as connection:
+            connection.request("POST", "/", body, headers)
+            return connection.getresponse().status
+
+    assert post(b"""{"sql": ["INSERT INTO effect (job) VALUES ('unsigned')"]}""") == 401
+    with socket.create_connection(("127.0.0.1", port)) as stalled:
+        stalled.sendall(b"POST / HTTP/1.1\r\nHost: worker\r\nContent-Length: 10\r\n\r\n{")
+        second = site.emit()
+        site.until_all_sent()
+    assert site.effects() == [first, second]
+
+
+def test_operators_commands_see_the_workers_events(site: Site) -> None:
+    applied = site.emit()
+    site.start()
+    site.until_all_sent()
+
+    site.run("status")
+    assert "webhook.key" not in site.run("doctor").output
+    assert "jobs" in site.run("trace", applied).output
+
+    rejected = site.emit(reject=True)
+    site.until("the dead letter", lambda: site.events()[rejected], "DEAD")
+    assert rejected in site.run("dead", "list").output
+    advice = site.run("status", code=3).output
+    assert " dead " in advice and "`consign dead" not in advice and "--config" not in advice
+
+
+def test_dashboard_shows_the_workers_events(site: Site) -> None:
+    with reserved_port() as port:
+        dashboard = site.start("dashboard", "--listen", f"127.0.0.1:{port}")
+
+        def read_page() -> bool:
+            try:
+                with build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{port}/") as page:
+                    return b"jobs" in page.read()
+            except OSError:
+                return False
+
+        site.until("the dashboard", read_page)
+        dashboard.process.terminate()
+        assert dashboard.wait() == 0
+
+
+def test_commands_that_deliver_do_not_push_to_nowhere(site: Site) -> None:
+    job = site.emit()
+
+    for command in ("run", "relay", "consume"):
+        site.start(command, "--until-idle").wait()
+
+    assert site.events("last_error") == {job: None}
+
+
+def test_move_to_the_printed_config_and_back_repeats_nothing(site: Site) -> None:
+    """The web service is the Python program for every worker, because all packages write the same markers."""
+    variant = variants_python.VARIANTS[0]
+    variant.program.prepare()
+    with running(variant, site.database) as service:
+        service.register("Job", key="{event_id}", fingerprint=None)
+        site.name = service.name
+        jobs = [site.emit()]
+        site.run_until_idle()
+        markers = site.markers()
+
+        config = site.run("config").stdout.read_text()
+        example = tomllib.loads(config)["consumer"][0]["push_to"]
+        config = config.replace(example, f"http://127.0.0.1:{service.ports['wsgi']}/wsgi")
+        (site.folder / "webhook.key").touch(0o600)
+        (site.folder / "webhook.key").write_text(service.secret)
+        site.resend_all()
+        jobs.append(site.emit())
+        site.consign(config, "run", "--until-idle", "--timeout", f"{DEADLINE_SECONDS}s")
+
+    assert (site.effects(), set(site.events().values())) == (jobs, {"SENT"})
+    assert len(site.markers() - markers) == 1
+    markers = site.markers()
+
+    site.resend_all()
+    site.run_until_idle()
+    assert (site.effects(), set(site.events().values()), site.markers()) == (jobs, {"SENT"}, markers)
+
+
+@everywhere
+@pytest.mark.only_worker(library="django", database="postgres")
+def test_djangos_connections_are_kept_and_replaced_after_a_restart(site: Site) -> None:
+    record_session = ["INSERT INTO effect (job) SELECT pg_backend_pid()"]
+    for _ in range(10):
+        site.emit(sql=record_session)
+    site.start(concurrency=1, timeout_seconds=PATIENT)
+    site.until_all_sent()
+    sessions = set(site.effects())
+    assert len(sessions) < 10
+
+    site.database.execute(*(f"SELECT pg_terminate_backend({pid}, 60000)" for pid in sessions))
+    site.emit(sql=record_session)
+
+    site.until_all_sent()
+    assert len(site.effects()) == 11 and site.effects()[-1] not in sessions

@@ -1,0 +1,9 @@
+"""The worker, which runs an inbox's handlers with `consign run` as its child process.
+
+- `options`: the options, the command line and the error.
+- `store`: finds the database that the inbox uses, and `url` writes that database's URL.
+- `config`: the derived consign.toml.
+- `server`: receives the child's pushes.
+- `child`: finds and starts the binary.
+- `supervisor`: puts these parts together, and reacts to signals.
+"""

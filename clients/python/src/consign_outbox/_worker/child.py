@@ -1,0 +1,93 @@
+"""Finds the consign binary, and starts it with the derived config."""
+
+import importlib.metadata
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from .config import KEY_FILE, URL_VARIABLE
+from .options import WorkerError
+
+COMMAND_PACKAGE = "consign-outbox-cli"
+DATA_FORMAT_MIN = 9
+
+
+@dataclass(frozen=True)
+class Consign:
+    binary: str
+    environment: Mapping[str, str] = field(repr=False)
+
+    def start_attached(self, arguments: Sequence[str]) -> subprocess.Popen[bytes]:
+        """Starts an operator's command, which can use the terminal."""
+        return subprocess.Popen([self.binary, *arguments], env=self.environment)
+
+    def start_detached(self, arguments: Sequence[str]) -> subprocess.Popen[bytes]:
+        """Starts a process that a terminal's Ctrl-C does not reach.
+
+        Its input is a pipe that closes when this process ends, even by SIGKILL.
+        """
+        flags = 0
+        if sys.platform == "win32":
+            flags = subprocess.CREATE_NEW_PROCESS_GROUP
+        return subprocess.Popen(
+            [self.binary, *arguments],
+            env=self.environment,
+            stdin=subprocess.PIPE,
+            bufsize=0,
+            start_new_session=True,
+            creationflags=flags,
+        )
+
+
+@contextmanager
+def configured(binary: str, config: str, secret: str, url: str, program: str) -> Iterator[Consign]:
+    # A TemporaryDirectory would also be removed at the exit of a process that a handler has forked.
+    folder = Path(tempfile.mkdtemp(prefix="consign-"))
+    try:
+        for name, text in (("consign.toml", config), (KEY_FILE, secret)):
+            (folder / name).touch(0o600)
+            (folder / name).write_text(text, encoding="utf-8")
+        variables = {
+            URL_VARIABLE: url,
+            "CONSIGN_CONFIG": str(folder / "consign.toml"),
+            "CONSIGN_COMMAND": program,
+        }
+        yield Consign(binary, os.environ | variables)
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+def find_binary(given: str | os.PathLike[str] | None) -> str:
+    binary = os.fspath(given) if given else _find_packaged() or shutil.which("consign")
+    if binary is None:
+        raise WorkerError(
+            f"cannot find the consign binary: install the package {COMMAND_PACKAGE}, or put it on the PATH"
+        )
+
+    try:
+        answer = subprocess.run([binary, "version", "--json"], stdin=subprocess.DEVNULL, capture_output=True)
+    except OSError as error:
+        raise WorkerError(f"cannot run the consign binary {binary}: {error.strerror}") from error
+    with suppress(ValueError, LookupError, TypeError):
+        if json.loads(answer.stdout)["data_format"] >= DATA_FORMAT_MIN:
+            return binary
+    raise WorkerError(
+        f"the consign binary {binary} is too old for the worker, or is another program: "
+        "install the release of consign that this package belongs to"
+    )
+
+
+def _find_packaged() -> str | None:
+    """The PATH lacks a virtual environment that is not activated, as under systemd or cron."""
+    with suppress(importlib.metadata.PackageNotFoundError):
+        for file in importlib.metadata.files(COMMAND_PACKAGE) or ():
+            if file.name in ("consign", "consign.exe") and os.path.isfile(file.locate()):
+                return os.path.normpath(file.locate())
+    return None

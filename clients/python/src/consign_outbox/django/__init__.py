@@ -1,0 +1,138 @@
+"""Events and handlers on Django's ORM.
+
+This module is also a Django app. In INSTALLED_APPS, it creates and finds consign's tables, and adds the
+management command `consign`.
+"""
+
+import functools
+import weakref
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar, Unpack
+
+from django.db import DEFAULT_DB_ALIAS, connections, router
+from django.db.backends.base.base import BaseDatabaseWrapper
+from django.db.models import Model
+from django.db.transaction import TransactionManagementError, atomic, non_atomic_requests
+from django.http import HttpRequest, HttpResponse
+from django.views.decorators.csrf import csrf_exempt
+
+from .._event import EventOptions, insert_event
+from .._http import Endpoint, read_body
+from .._inbox import InboxOptions, SyncInbox
+from .._log import Warnings
+from .._worker.options import Invocation, WorkerError
+from ._driver import DjangoDriver
+from ._tables import is_app_installed
+
+__all__ = ["Inbox", "atomic_save", "emit"]
+
+ModelClass = TypeVar("ModelClass", bound=type[Model])
+
+_NEEDS_ATOMIC = (
+    "call emit() inside the transaction.atomic() of the business change. "
+    "To emit from post_save, pass the model to consign_outbox.django.atomic_save()"
+)
+
+_warnings = Warnings()
+# The management command chooses its inbox from these.
+_inboxes: "weakref.WeakSet[Inbox]" = weakref.WeakSet()
+
+
+def emit(
+    event_type: str, payload: object, *, using: str = DEFAULT_DB_ALIAS, **options: Unpack[EventOptions]
+) -> str:
+    """Writes an event with a JSON payload in the current `atomic` block, and returns the event's id."""
+    connection = connections[using]
+    if not connection.in_atomic_block:
+        raise TransactionManagementError(_NEEDS_ATOMIC)
+
+    if _is_in_test_case_block(connection):
+        problem = f"only the test's own transaction surrounds emit({event_type!r}), which fails in production"
+        if is_app_installed():
+            raise TransactionManagementError(f"{problem}: {_NEEDS_ATOMIC}")
+        _warnings.warn(f"{problem}: {_NEEDS_ATOMIC}")
+    return insert_event(DjangoDriver(using), connection, event_type, payload, options)
+
+
+def atomic_save(model: ModelClass) -> ModelClass:
+    """Makes each save of the model one transaction with its `pre_save` and `post_save` receivers.
+
+    Without this, Django commits the row before it sends `post_save`. Also works as a class decorator.
+    """
+    save_base = model.save_base
+
+    @functools.wraps(save_base)
+    def save_atomically(self: Model, *arguments: Any, **options: Any) -> None:
+        using = options.get("using") or router.db_for_write(type(self), instance=self)
+        with atomic(using):
+            save_base(self, *arguments, **options)
+
+    model.save_base = save_atomically  # type: ignore[method-assign]
+    return model
+
+
+class Inbox(SyncInbox[BaseDatabaseWrapper]):
+    """An idempotent consumer, whose handlers take the payload and run in an `atomic` block.
+
+    `name` is that of the `[[consumer]]` in consign's config.
+    """
+
+    def __init__(self, name: str, *, using: str = DEFAULT_DB_ALIAS, **options: Unpack[InboxOptions]) -> None:
+        super().__init__(name, DjangoDriver(using), **options)
+        self._using = using
+        _inboxes.add(self)
+
+    def once(
+        self,
+        key: str,
+        work: Callable[[], object],
+        *,
+        values: Mapping[str, object] | None = None,
+        event_id: str | None = None,
+        within: BaseDatabaseWrapper | None = None,
+    ) -> bool:
+        """Runs `work` in an `atomic` block and returns true, unless the business key has been applied.
+
+        Inside your own `atomic` block, pass `within=django.db.connection` to join it.
+
+        Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
+        """
+        connection = connections[self._using]
+        if within is not None and not (within.alias == self._using and connection.in_atomic_block):
+            raise TransactionManagementError(
+                f"within must be the connection of the inbox's database {self._using!r}, in an atomic block"
+            )
+        is_joined = within is not None or _is_in_test_case_block(connection)
+        return self._once(key, work, values, event_id, connection if is_joined else None)
+
+    def as_view(self, secret: str) -> Callable[[HttpRequest], HttpResponse]:
+        """Returns a view for the messages that consign pushes."""
+        endpoint = Endpoint(secret)
+
+        @csrf_exempt
+        @non_atomic_requests(using=self._using)
+        def view(request: HttpRequest) -> HttpResponse:
+            reply = endpoint.respond(self._handle, request.method, request.headers, read_body(request.read))
+            return HttpResponse(reply.text, status=reply.status, headers=reply.headers)
+
+        view.login_required = False  # type: ignore[attr-defined]  # as `login_not_required` does
+        return view
+
+    def _invoke(self, invocation: Invocation) -> None:
+        if connections[self._using].in_atomic_block:
+            raise WorkerError(
+                "the worker cannot see events that are not committed: start it outside of atomic(), "
+                "and test it with TransactionTestCase instead of TestCase"
+            )
+        super()._invoke(invocation)
+
+    def _call(
+        self, function: Callable[..., Any], transaction: BaseDatabaseWrapper, *arguments: object
+    ) -> object:
+        return function(*arguments)
+
+
+def _is_in_test_case_block(connection: BaseDatabaseWrapper) -> bool:
+    """The tested code cannot know the block of Django's TestCase. `durable=True` exempts it too."""
+    blocks = connection.atomic_blocks
+    return bool(blocks) and getattr(blocks[-1], "_from_testcase", False)

@@ -1,0 +1,134 @@
+"""Finds, creates and empties consign's tables for the Django app.
+
+The files in `sql` are the output of `consign migrate --print --no-order-index --dialect NAME`, for PostgreSQL
+with `--schema consign`, and without spaces at the ends of lines. So `manage.py migrate` needs no binary.
+"""
+
+import re
+from importlib.resources import files
+from typing import Any
+
+from django.apps import apps
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.db.backends.base.base import BaseDatabaseWrapper
+
+from .._event import qualify
+
+APP = "consign_outbox.django"
+OWN_SCHEMA = "consign"
+
+_VENDORS = ("postgresql", "mysql")
+_TABLE = re.compile(r'(?:TABLE IF NOT EXISTS|ON) (?:"consign"\.)?["`](\w+)')
+# The column tells consign's outbox from an application's own table of the same name.
+_FIND_OUTBOXES = """SELECT n.nspname, pg_table_is_visible(c.oid)
+    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid
+    WHERE c.relname = 'outbox_event' AND a.attname = 'lease_token'
+    AND (pg_table_is_visible(c.oid) OR n.nspname = 'consign')"""
+
+# The test runner changes the database of an alias, so the key has both.
+_found_schemas: dict[tuple[str, str], str | None] = {}
+
+
+def is_app_installed() -> bool:
+    return apps.apps_ready and apps.is_installed(APP)
+
+
+def find_schema(connection: BaseDatabaseWrapper) -> str | None:
+    """Returns the schema of consign's tables, or None if they are on the search path.
+
+    The search path comes first, because `emit` also uses it without the app.
+    """
+    if connection.vendor != "postgresql":
+        return None
+    if configured := _configured_schema():
+        return configured
+
+    database = (connection.alias, connection.settings_dict["NAME"])
+    if database not in _found_schemas:
+        outboxes = _find_outboxes(connection)
+        if not outboxes:
+            return OWN_SCHEMA
+        _found_schemas[database] = None if any(outboxes.values()) else OWN_SCHEMA
+    return _found_schemas[database]
+
+
+def create_tables(connection: BaseDatabaseWrapper) -> None:
+    """Creates the missing tables. An existing table is neither changed nor locked."""
+    if connection.vendor not in _VENDORS:
+        return
+    schema = _choose_schema(connection)
+    existing = _list_tables(connection, schema)
+
+    with connection.cursor() as cursor:
+        # Even with IF NOT EXISTS, the statement needs the privilege to create schemas.
+        if schema and not _query(connection, "SELECT 1 FROM pg_namespace WHERE nspname = %s", schema):
+            cursor.execute(f'CREATE SCHEMA "{schema}"')
+        for table, statement in _read_statements(connection):
+            if table not in existing:
+                cursor.execute(statement.replace('"consign".', f'"{schema}".'))
+
+
+def empty_tables(connection: BaseDatabaseWrapper) -> None:
+    if connection.vendor not in _VENDORS:
+        return
+    schema = _choose_schema(connection)
+    tables = {table for table, _ in _read_statements(connection)} & _list_tables(connection, schema)
+
+    with connection.cursor() as cursor:
+        for table in sorted(tables):
+            cursor.execute(f'DELETE FROM "{schema}".{table}' if schema else f"DELETE FROM {table}")
+
+
+def _configured_schema() -> str | None:
+    schema: str | None = getattr(settings, "CONSIGN_SCHEMA", None)
+    qualify(schema, "outbox_event")  # refuses an invalid name
+    return schema
+
+
+def _choose_schema(connection: BaseDatabaseWrapper) -> str | None:
+    """Returns the name of the schema that has or gets the tables. MySQL has none."""
+    if connection.vendor != "postgresql":
+        return None
+    if configured := _configured_schema():
+        return configured
+
+    schemas = sorted(_find_outboxes(connection))
+    if len(schemas) > 1:
+        raise ImproperlyConfigured(
+            f"the database {connection.alias!r} has consign's tables in the schemas {' and '.join(schemas)}: "
+            "set CONSIGN_SCHEMA to the schema that this project uses"
+        )
+    return schemas[0] if schemas else OWN_SCHEMA
+
+
+def _find_outboxes(connection: BaseDatabaseWrapper) -> dict[str, bool]:
+    """Returns each schema with an outbox, and whether the search path leads to that outbox."""
+    return dict(_query(connection, _FIND_OUTBOXES))
+
+
+def _list_tables(connection: BaseDatabaseWrapper, schema: str | None) -> set[str]:
+    if schema is None:
+        return set(connection.introspection.table_names())
+    return {
+        name
+        for (name,) in _query(connection, "SELECT tablename FROM pg_tables WHERE schemaname = %s", schema)
+    }
+
+
+def _read_statements(connection: BaseDatabaseWrapper) -> list[tuple[str, str]]:
+    """Returns each statement that creates a table or an index, with the name of that table."""
+    if connection.vendor == "postgresql":
+        dialect = "postgres"
+    else:
+        dialect = "mariadb" if getattr(connection, "mysql_is_mariadb", False) else "mysql"
+    statements = (files(APP) / "sql" / f"{dialect}.sql").read_text().split(";\n")
+    return [(found[1], statement) for statement in statements if (found := _TABLE.search(statement))]
+
+
+def _query(connection: BaseDatabaseWrapper, sql: str, *values: str) -> list[Any]:
+    """Uses the driver's cursor, so that `assertNumQueries` does not depend on which test runs first."""
+    connection.ensure_connection()
+    with connection.wrap_database_errors, connection.connection.cursor() as cursor:
+        cursor.execute(sql, values or None)
+        return list(cursor.fetchall())
