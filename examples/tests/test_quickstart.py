@@ -14,7 +14,8 @@ from projects import ROOT, sqlalchemy_url
 from servers import Database, Processes, reserved_port, variable
 from shop_python import PYTHON
 
-GUIDE = (ROOT / "docs/guides/python.md").read_text().split("\n## ")[1]
+# The sections "Quick start" and "Test a handler".
+GUIDE = "".join((ROOT / "docs/guides/python.md").read_text().split("\n## ")[1:3])
 FILES = re.findall(r"^<!-- file: \S+/(\S+) -->\n```python\n(.*?)^```$", GUIDE, re.MULTILINE | re.DOTALL)
 INSTALL, *STEPS = re.findall(r"^```sh\n(.*?)^```$", GUIDE, re.MULTILINE | re.DOTALL)
 
@@ -36,21 +37,16 @@ def test_each_sale_gets_one_invoice(database: Database, installs: bool, tmp_path
     for name, code in FILES:
         (folder / name).write_text(code.replace(', schema="consign"', "") if database.is_mysql else code)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CONSIGN_")}
-    environment["CONSIGN__DASHBOARD__LISTEN"] = "127.0.0.1:0"
     environment["PATH"] = os.pathsep.join(
         [str(programs), str(Path(sys.executable).parent), os.environ["PATH"]]
     )
 
     with ExitStack() as cleanup:
         port = cleanup.enter_context(reserved_port())
-        # Only the database and the port change, so that test runs can share a machine.
         script = "".join([INSTALL, *STEPS] if installs else STEPS)
-        script = script.replace("8000", str(port))
         script = script.replace(
             "postgresql+psycopg://app:secret@localhost/sales", sqlalchemy_url(database.url)
         )
-        if database.is_mysql:
-            script = script.replace(" --schema consign", "")
         shell = subprocess.Popen(["sh", "-ec", script], cwd=folder, env=environment, start_new_session=True)
         cleanup.callback(kill_group, shell)
 

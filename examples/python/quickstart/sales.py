@@ -1,5 +1,4 @@
 import os
-from pathlib import Path
 
 from consign_outbox.sqlalchemy import Inbox, emit
 from sqlalchemy import create_engine, text
@@ -7,7 +6,6 @@ from sqlalchemy.orm import Session
 
 engine = create_engine(os.environ["DATABASE_URL"])
 inbox = Inbox("app", engine, schema="consign", joins="explicit")
-app = inbox.asgi(Path("webhook.key").read_text())
 
 
 def create_tables() -> None:
@@ -25,3 +23,7 @@ def sell(**sale: int) -> None:
 @inbox.handler("Sold", key="sale:{id}:sold")  # takes effect once per sale
 def bill(db: Session, sale: dict[str, int]) -> None:
     db.execute(text("INSERT INTO invoice VALUES (:id, :amount)"), sale)
+
+
+if __name__ == "__main__":
+    inbox.main()  # runs the worker, or a command such as `migrate` or `status`

@@ -3,9 +3,9 @@ from typing import Any
 from consign_outbox.django import atomic_save, emit
 from django.db import models
 from django.db.models.signals import post_save
+from django.dispatch import receiver
 
 
-@atomic_save
 class Order(models.Model):
     pass
 
@@ -18,11 +18,14 @@ class Invoice(models.Model):
     pass
 
 
-def announce(sender: type[models.Model], instance: models.Model, **_: Any) -> None:
-    emit(f"{sender.__name__}Saved", {"id": instance.pk})
-    if instance.pk == 13:
-        raise KeyError("failed on request")
+atomic_save(Order)  # the row and its event commit together
 
 
-post_save.connect(announce, Order)
-post_save.connect(announce, Review)
+@receiver(post_save, sender=Order)
+def announce_order(instance: Order, **_: Any) -> None:
+    emit("OrderSaved", {"id": instance.pk})
+
+
+@receiver(post_save, sender=Review)
+def announce_review(instance: Review, **_: Any) -> None:
+    emit("ReviewSaved", {"id": instance.pk})

@@ -19,7 +19,9 @@ DATABASES = {
     },
     "local": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"},
 }
-INSTALLED_APPS = ["bookshop", "consign_outbox.django"]
 DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
+
+INSTALLED_APPS = ["bookshop", "consign_outbox.django"]
+CONSIGN_WORKER = {"concurrency": 4, "timeout": 120}  # optional
 
 globals().update(json.loads(os.environ["SETTINGS"]))

@@ -3,6 +3,7 @@ from consign_outbox.django import emit
 from consign_outbox.testing import assert_emitted, deliver
 from django.core.management import call_command
 from django.db import connection
+from django.db.models.signals import post_save
 from django.db.transaction import TransactionManagementError, atomic
 from django.test import TestCase, TransactionTestCase
 
@@ -41,8 +42,13 @@ class Committed(TransactionTestCase):
     """Both tests use the same order, so the second fails if the first leaves its event or its marker."""
 
     def test_failed_save_leaves_neither_row_nor_event(self) -> None:
+        def fail(**_: object) -> None:
+            raise KeyError("failed on request")
+
+        post_save.connect(fail, Order)
         with self.assertRaises(KeyError):
-            Order.objects.create(pk=13)
+            Order.objects.create(pk=2)
+        post_save.disconnect(fail, Order)
         assert not Order.objects.exists()
         Order.objects.create(pk=1)
 
