@@ -167,7 +167,12 @@ def test_setting_chooses_between_two_outboxes(project: Project) -> None:
     [
         ("postgres", ["--parallel=2"], {}),
         ("mysql", [], {}),
-        pytest.param("postgres", [], {"MIGRATION_MODULES": dict.fromkeys(["bookshop", "consign_outbox"])}),
+        pytest.param(
+            "postgres",
+            [],
+            {"MIGRATION_MODULES": dict.fromkeys(["bookshop", "consign_outbox"])},
+            marks=pytest.mark.full,
+        ),
     ],
     indirect=["project"],
 )

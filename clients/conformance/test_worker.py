@@ -390,7 +390,7 @@ def test_operators_commands_see_the_workers_events(site: Site) -> None:
     rejected = site.emit(reject=True)
     site.until("the dead letter", lambda: site.events()[rejected], "DEAD")
     assert rejected in site.run("dead", "list").output
-    advice = site.run("status", code=3).output
+    advice = site.run("status").output
     assert " dead " in advice and "`consign dead" not in advice and "--config" not in advice
 
 

@@ -1,0 +1,33 @@
+"""SQLAlchemy on pg8000, whose errors have their code in another place than those of other drivers."""
+
+import base64
+import os
+from datetime import UTC, datetime
+
+import pytest
+from consign_outbox.sqlalchemy import Inbox
+from sqlalchemy import create_engine, text
+from standardwebhooks.webhooks import Webhook
+from werkzeug.test import Client
+
+from sales import IS_MYSQL, PREFIX, SCHEMA, URL, Sale, engine
+
+
+@pytest.mark.skipif(IS_MYSQL, reason="concerns PostgreSQL")
+def test_push_that_finds_its_marker_locked_asks_for_a_later_retry() -> None:
+    sale, now, secret = Sale(), datetime.now(UTC), f"whsec_{base64.b64encode(os.urandom(32)).decode()}"
+    inbox = Inbox("billing", create_engine(URL.set(drivername="postgresql+pg8000")), schema=SCHEMA)
+    inbox.handler("Sold")(lambda *_: pytest.fail("the handler ran"))
+    headers = {
+        "Consign-Event-Type": "Sold",
+        "webhook-id": sale.id,
+        "webhook-timestamp": str(int(now.timestamp())),
+        "webhook-signature": Webhook(secret).sign(sale.id, now, b"{}"),
+    }
+
+    with engine.connect() as other:
+        table = f"{PREFIX}consumed_operation (consumer_name, business_key)"
+        other.execute(text(f"INSERT INTO {table} VALUES ('billing:pushed', '{sale.id}')"))
+        response = Client(inbox.wsgi(secret)).post(data=b"{}", headers=headers)
+
+    assert (response.status_code, response.headers.get("Retry-After")) == (500, "15")
