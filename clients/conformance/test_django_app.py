@@ -150,6 +150,7 @@ def test_existing_tables_are_adopted_where_they_are(project: Project, schema: st
     assert project.database.rows("SELECT id FROM bookshop_invoice ORDER BY id") == [(1,), (2,)]
 
 
+@pytest.mark.full
 def test_setting_chooses_between_two_outboxes(project: Project) -> None:
     for schema in ("consign", "public"):
         project.migrate_with_binary(schema)
@@ -180,6 +181,7 @@ def test_projects_own_tests_pass(project: Project, flags: list[str], settings: d
     assert "Ran 7 tests" in project.manage("test", "bookshop", "--noinput", *flags, **settings)
 
 
+@pytest.mark.full
 def test_advice_names_the_management_command(project: Project) -> None:
     error = project.manage("consign", code=1)
 

@@ -115,7 +115,7 @@ def test_concurrency_is_reached_and_not_exceeded(site: Site) -> None:
 
     site.start(concurrency=3, timeout_seconds=PATIENT)
     site.until_started(3)
-    site.run("status")  # gives a fourth handler time to start
+    site.start("status").wait()  # gives a fourth handler time to start
 
     assert len(site.starts()) == 3
     site.release()
@@ -173,13 +173,19 @@ def test_workers_share_the_work_and_a_killed_one_loses_nothing(site: Site) -> No
     for pid in (first.child(), first.process.pid):  # as if the machine had failed
         os.kill(pid, signal.SIGKILL)
     first.wait()
-    # The leases of the other worker end too, which may only cause duplicates.
-    site.database.execute(
-        f"UPDATE {site.prefix}outbox_event SET locked_until = created_at WHERE status = 'SENDING'"
-    )
     site.release()
 
-    site.until_all_sent()
+    def end_leases_and_read_statuses() -> set[str]:
+        """The leases of the other worker end too, which may only cause duplicates."""
+        statuses = site.events()
+        for job in (job for job, status in statuses.items() if status == "SENDING"):
+            site.database.execute(
+                f"UPDATE {site.prefix}outbox_event SET locked_until = created_at "
+                f"WHERE event_id = '{job}' AND status = 'SENDING'"
+            )
+        return set(statuses.values())
+
+    site.until("all events to be sent", end_leases_and_read_statuses, {"SENT"})
     assert sorted(site.effects()) == sorted(jobs)
 
 

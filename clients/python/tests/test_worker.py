@@ -11,10 +11,11 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 from consign_outbox import WorkerError, sqlalchemy_asyncio
 from consign_outbox.sqlalchemy import Inbox
-from sqlalchemy import create_engine
+from sqlalchemy import create_engine, text
 from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.orm import scoped_session, sessionmaker
 
-from sales import IS_MYSQL, SCHEMA, URL
+from sales import IS_MYSQL, NOTHING, SCHEMA, URL, Sale
 
 # Records its URL and its config beside itself, and then waits for the end of its input unless it is idle.
 STUB = f"""#!{sys.executable} -S
@@ -85,13 +86,13 @@ def test_mysqls_schema_and_time_zone_are_kept(stub: Path) -> None:
         stub, "other", ssl_disabled=True, init_command="SET time_zone = '+09:13'"
     )
 
-    assert (database, parameters) == ("other", {"ssl_disabled": "true"})
+    assert (database, parameters) == ("other", {"ssl-mode": "disabled"})
     assert (store.get("schema"), store["time_zone"]) == (None, "+09:13")
 
 
 @on_mysql
 def test_mysqls_tls_is_kept(stub: Path) -> None:
-    assert derive(stub, ssl={"check_hostname": False})[1] == {"ssl_mode": "REQUIRED"}
+    assert derive(stub, ssl={"check_hostname": False})[1] == {"ssl-mode": "required"}
     with pytest.raises(WorkerError, match=r"ssl_cipher.*database_url"):
         derive(stub, ssl={"cipher": "HIGH"})
 
@@ -131,6 +132,17 @@ def test_command_package_is_found_without_the_path(stub: Path, monkeypatch: pyte
     Inbox("billing", create_engine(URL)).run_worker(until_idle=True)
 
     assert read_record(stub)[0] == URL.database
+
+
+def test_open_transaction_of_a_scoped_session_is_refused_and_not_committed(stub: Path) -> None:
+    sale, sessions = Sale(), scoped_session(sessionmaker(create_engine(URL)))
+    sessions.execute(text(sale.insert))
+
+    with pytest.raises(WorkerError, match="open transaction"):
+        Inbox("billing", sessions).run_worker(binary=stub, until_idle=True)
+
+    sessions.remove()
+    assert sale.stored() == NOTHING
 
 
 def test_small_pool_is_reported(stub: Path, caplog: pytest.LogCaptureFixture) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from typing import Any, NoReturn, cast
 
-from sqlalchemy import Connection, CursorResult, Engine, QueuePool, event, table, text, update
+from sqlalchemy import Connection, CursorResult, Engine, QueuePool, TextClause, event, table, text, update
 from sqlalchemy.exc import UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin, scoped_session
 
@@ -192,7 +192,12 @@ def _connection(db: Session | Connection) -> Connection:
 def _execute(db: Session | Connection, sql: str, values: Values) -> CursorResult[Any]:
     connection = _connection(db)
     _require_transaction(connection)
-    return connection.execute(text(re.sub(r"%\((\w+)\)s", r":\1", sql)), values)
+    return connection.execute(_parse(sql), values)
+
+
+@functools.lru_cache
+def _parse(sql: str) -> TextClause:
+    return text(re.sub(r"%\((\w+)\)s", r":\1", sql))
 
 
 def _require_transaction(connection: Connection) -> None:

@@ -25,6 +25,12 @@ def find_store(driver: Driver[Transaction], schema: str | None, invocation: Invo
         return Store(url, schema)
 
     try:
+        # A scoped session's transaction would be committed here, or else stay open while the worker runs.
+        if driver.current() is not None:
+            raise WorkerError(
+                "the worker cannot start inside an open transaction, whose events it would not see: "
+                "commit or roll back first. To test with Django, use TransactionTestCase instead of TestCase"
+            )
         with driver.transaction() as transaction:
             return _ask(driver, transaction, schema or driver._default_schema(), invocation)
     except WorkerError:

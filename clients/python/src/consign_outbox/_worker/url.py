@@ -27,15 +27,8 @@ _LIBPQ_HARMLESS = {
 }
 # libpq has already merged these files into the other parameters.
 _LIBPQ_RESOLVED = ("passfile", "service", "servicefile")
-_MYSQL_TLS = (
-    "ssl_ca",
-    "ssl_cert",
-    "ssl_key",
-    "ssl_mode",
-    "ssl_disabled",
-    "ssl_verify_cert",
-    "ssl_verify_identity",
-)
+# From the weakest to the strictest.
+_MYSQL_MODES = ("disabled", "preferred", "required", "verify_ca", "verify_identity")
 _PORTS = {"postgres": 5432, "mysql": 3306}
 
 
@@ -98,15 +91,7 @@ def postgres_url(parameters: Parameters, database: str, user: str) -> str:
 def mysql_url(parameters: Parameters, database: str) -> str:
     """Translates the arguments of `connect` in mysqlclient, PyMySQL, aiomysql and their like."""
     given = {name: value for name, value in parameters.items() if value not in (None, "")}
-    if isinstance(given.get("ssl"), dict) and given["ssl"]:
-        # Even without files, this argument turns TLS on.
-        given.setdefault("ssl_mode", "VERIFY_IDENTITY" if given["ssl"].get("ca") else "REQUIRED")
-        if given["ssl"].get("check_hostname") is False and given["ssl_mode"] == "VERIFY_IDENTITY":
-            given["ssl_mode"] = "VERIFY_CA"
-        files = given.pop("ssl").items()
-        given |= {f"ssl_{name}": value for name, value in files if name != "check_hostname"}
-    query = {name: given.pop(name) for name in _MYSQL_TLS if name in given}
-    query = {name: str(value).lower() if isinstance(value, bool) else value for name, value in query.items()}
+    query = _take_mysql_tls(given)
     if socket := given.pop("unix_socket", None):
         query["socket"] = socket
     _refuse_unknown(given)
@@ -115,6 +100,34 @@ def mysql_url(parameters: Parameters, database: str) -> str:
         refuse("the connection does not name its server and its user")
     host, password = given.get("host", "localhost"), given.get("password", given.get("passwd"))
     return _write("mysql", host, given.get("port"), given["user"], password, database, query)
+
+
+def _take_mysql_tls(given: dict[str, Any]) -> dict[str, Any]:
+    """Removes the known TLS arguments, and returns consign's parameters for them."""
+
+    def take_switch(name: str) -> bool:
+        return str(given.pop(name, False)).lower() not in ("false", "0", "no", "none")
+
+    modes = {str(given.pop("ssl_mode")).lower()} if "ssl_mode" in given else set()
+    if isinstance(given.get("ssl"), dict):
+        settings = given.pop("ssl")
+        given |= {f"ssl_{name}": value for name, value in settings.items() if name != "check_hostname"}
+        if settings.get("ca") and not modes:
+            modes.add("verify_identity" if settings.get("check_hostname", True) else "verify_ca")
+        elif settings and not modes:  # even without files, this argument turns TLS on
+            modes.add("required")
+
+    switches = {
+        "ssl_disabled": "disabled",
+        "ssl_verify_cert": "verify_ca",
+        "ssl_verify_identity": "verify_identity",
+    }
+    modes |= {mode for name, mode in switches.items() if take_switch(name)}
+    if not modes <= set(_MYSQL_MODES):
+        refuse("consign does not know the connection's ssl_mode")
+
+    query = {name: given.pop(name) for name in ("ssl_ca", "ssl_cert", "ssl_key") if name in given}
+    return query | ({"ssl-mode": max(modes, key=_MYSQL_MODES.index)} if modes else {})
 
 
 def _refuse_unknown(parameters: Parameters) -> None:

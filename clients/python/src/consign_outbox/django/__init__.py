@@ -20,7 +20,8 @@ from .._event import EventOptions, insert_event
 from .._http import Endpoint, read_body
 from .._inbox import InboxOptions, SyncInbox
 from .._log import Warnings
-from .._worker.options import Invocation, WorkerError
+from .._worker.options import Invocation
+from .._worker.supervisor import Supervisor
 from ._driver import DjangoDriver
 from ._tables import is_app_installed
 
@@ -118,13 +119,11 @@ class Inbox(SyncInbox[BaseDatabaseWrapper]):
         view.login_required = False  # type: ignore[attr-defined]  # as `login_not_required` does
         return view
 
-    def _invoke(self, invocation: Invocation) -> None:
-        if connections[self._using].in_atomic_block:
-            raise WorkerError(
-                "the worker cannot see events that are not committed: start it outside of atomic(), "
-                "and test it with TransactionTestCase instead of TestCase"
-            )
-        super()._invoke(invocation)
+    def _create_supervisor(self, invocation: Invocation) -> Supervisor:
+        supervisor = super()._create_supervisor(invocation)
+        if not connections[self._using].in_atomic_block:
+            connections[self._using].close()  # only the handlers' threads need a connection from now on
+        return supervisor
 
     def _call(
         self, function: Callable[..., Any], transaction: BaseDatabaseWrapper, *arguments: object
