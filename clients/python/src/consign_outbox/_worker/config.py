@@ -12,6 +12,10 @@ EXAMPLE_ENDPOINT = "http://127.0.0.1:8000/"
 # consign's defaults have the same distances from its default timeout.
 _LEASE_MARGIN_SECONDS = 15
 _DRAIN_MARGIN_SECONDS = 5
+# With consign's usual limit, one worker would claim a whole burst of slow events, and leave the others idle.
+_USUAL_HELD_ROWS = 1000
+_HELD_ROWS_PER_HANDLER = 16
+_HELD_ROWS_MIN = 64
 
 
 def write_config(name: str, invocation: Invocation, store: Store, endpoint: str) -> str:
@@ -19,12 +23,15 @@ def write_config(name: str, invocation: Invocation, store: Store, endpoint: str)
     options = invocation.options
     ordered = bool(options.get("ordered"))
     timeout = math.ceil(invocation.timeout_seconds)
+    held_rows = max(_HELD_ROWS_MIN, _HELD_ROWS_PER_HANDLER * invocation.concurrency)
     sections: dict[str, dict[str, object]] = {
         "[store]": {"url": f"${{{URL_VARIABLE}}}", "schema": store.schema, "time_zone": store.time_zone},
         "[[outbox]]": {"table": "outbox_event", "retention_days": options.get("retention_days")},
         "[relay]": {
             "mode": "ordered" if ordered else None,
             "sweep_delay_seconds": None if ordered else 0,
+            # In ordered mode, the workers divide the aggregates instead.
+            "held_rows": None if ordered or held_rows >= _USUAL_HELD_ROWS else held_rows,
             "publish_deadline_seconds": timeout,
             "lease_seconds": timeout + _LEASE_MARGIN_SECONDS,
             "drain_seconds": timeout + _DRAIN_MARGIN_SECONDS,
