@@ -30,7 +30,7 @@ export interface OutboxEvent {
   id?: string;
   /** Message headers. The active OpenTelemetry span is added, unless you pass `traceparent`. */
   headers?: Readonly<Record<string, string>>;
-  /** The time before which the event is not published, up to 365 days. */
+  /** The time before which the event is not published, up to 365 days. A negative delay means now. */
   delayMs?: number;
   /** Replaces the routing key of the event's route. Up to 255 characters. */
   routingKey?: string;
@@ -82,10 +82,10 @@ function json(what: string, value: unknown, bytesMax: number): string {
 
 function microseconds(delayMs: number | null): number | null {
   if (delayMs === null) return null;
-  if (!(delayMs >= 0 && delayMs <= DELAY_MS_MAX)) {
-    throw new RangeError(`delayMs is ${delayMs}, but must be from 0 to ${DELAY_MS_MAX} (365 days)`);
+  if (!(delayMs <= DELAY_MS_MAX)) {
+    throw new RangeError(`delayMs is ${delayMs}, but must be a number up to ${DELAY_MS_MAX} (365 days)`);
   }
-  return Math.round(delayMs * 1000);
+  return Math.round(Math.max(delayMs, 0) * 1000);
 }
 
 const telemetry = (() => {
