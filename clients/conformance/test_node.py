@@ -1,11 +1,14 @@
 """Runs the tests that concern only Node, which are in node/src/tests and node/full/src."""
 
+import os
 from collections.abc import Callable
+from pathlib import Path
+from uuid import uuid4
 
 import pytest
 
 from projects import plain_url
-from servers import Database
+from servers import Database, variable
 from service import Service
 from variants_node import FULL_PROGRAM
 
@@ -24,6 +27,33 @@ def test_guards_nesting_and_inputs(service: Service) -> None:
         )
     finally:
         database.execute("DELETE FROM account WHERE id >= 1000")
+
+
+@pytest.mark.only(language="node")
+def test_worker_finds_the_database_of_each_library(service: Service, tmp_path: Path) -> None:
+    """A worker delivers every event of its outbox, so it needs a database of its own."""
+    variant = service.variant
+    database = Database("mysql" if service.database.is_mysql else "postgres", f"worker_{uuid4().hex[:12]}")
+    (tmp_path / "consign").symlink_to(variable("BINARY"))
+
+    try:
+        database.execute("CREATE TABLE effect (order_id VARCHAR(32) NOT NULL)")
+        command, url = variant.launch(variant, database.url)
+        variant.program.run(
+            [command[0], "--test-force-exit", *command[1:], "test-worker"],
+            DATABASE_URL=url,
+            SCHEMA=service.schema,
+            PATH=f"{tmp_path}{os.pathsep}{os.environ['PATH']}",
+        )
+    finally:
+        database.drop()
+
+
+@pytest.mark.full
+def test_worker_derives_the_url_from_the_settings_of_knex_and_typeorm() -> None:
+    FULL_PROGRAM.prepare()
+
+    FULL_PROGRAM.run(["node", "--test-force-exit", "dist/urls.test.js"])
 
 
 @pytest.mark.full

@@ -34,11 +34,21 @@ export interface Driver<Tx> {
    * a timeout, so that the store could not restore a setting of MySQL's session.
    */
   queryOutside?(sql: string, values: Value[]): Promise<unknown>;
+  /** @internal Describes the pool for a worker. Without this method, the worker needs `databaseUrl`. */
+  describePool?(): PoolDescription;
   /**
    * Returns the transaction that the application gets: one that sends its statements through `guard`. Without
    * this method, the application gets `tx` itself, which may still work after the transaction has ended.
    */
   guard?(tx: Tx, guard: Guard): Tx | Promise<Tx>;
+}
+
+/** @internal */
+export interface PoolDescription {
+  /** The maximum number of connections. */
+  size?: number;
+  /** Returns the URL with which consign connects as the pool does. Throws if no URL is certain to do so. */
+  url(): string;
 }
 
 /** Keeps the application's statements inside their transaction. */

@@ -65,6 +65,7 @@ export function drizzleStore<Tx extends object>(
     },
     query: (tx, sql, values) => base.query(clientOf(tx), sql, values),
     execute: (tx, sql, values) => base.execute(clientOf(tx), sql, values),
+    describePool: () => base.describePool(),
     async guard(tx, guard) {
       const guarded: Tx = await transactionOn(await base.guard(clientOf(tx), guard));
       // Drizzle's own savepoints would overlap, under one name, if they ran concurrently.

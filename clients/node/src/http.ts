@@ -3,7 +3,8 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { unescape } from "node:querystring";
 import { PAYLOAD_BYTES_MAX } from "./event.js";
-import { type Inbox, textHeaders } from "./inbox.js";
+import { textHeaders } from "./headers.js";
+import type { Inbox } from "./inbox.js";
 
 const SECRET_BYTES_MIN = 24;
 const CLOCK_SKEW_SECONDS_MAX = 300;
@@ -37,7 +38,7 @@ export function rawHandler<Tx>(
   };
 }
 
-/** Returns a handler for Next.js, Hono and other servers that use `Request` and `Response`. */
+/** Returns a handler for Hono, the App Router of Next.js, and other servers that use `Request` and `Response`. */
 export function fetchHandler<Tx>(inbox: Inbox<Tx>, secret: string): (request: Request) => Promise<Response> {
   const respond = endpoint(inbox, secret);
   return async (request) => {
@@ -64,7 +65,8 @@ export function expressHandler<Tx>(
   };
 }
 
-function endpoint<Tx>(inbox: Inbox<Tx>, secret: string) {
+/** @internal */
+export function endpoint<Tx>(inbox: Inbox<Tx>, secret: string) {
   const key = Buffer.from(/^whsec_([A-Za-z0-9+/]+=*)$/.exec(secret.trim())?.[1] ?? "", "base64");
   if (key.length < SECRET_BYTES_MIN) {
     throw new TypeError(`the secret must be whsec_ and at least ${SECRET_BYTES_MIN} bytes in base64`);

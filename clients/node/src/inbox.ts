@@ -5,6 +5,7 @@ import type { Isolation } from "./driver.js";
 import { errorKind } from "./errors.js";
 import { PAYLOAD_BYTES_MAX } from "./event.js";
 import { Failures, type RetryOptions } from "./failures.js";
+import { textHeaders } from "./headers.js";
 import { checkKey, fingerprintOf, Identity, type KeyOptions } from "./identity.js";
 import { decode, encode } from "./json.js";
 import { MarkerLockedError } from "./lock-wait.js";
@@ -13,6 +14,9 @@ import { ConflictError, PartlyAppliedError, RejectError, type Result, RetryLater
 import { type Begin, Scope, type Work } from "./scope.js";
 import type { JoinOptions, Store } from "./store.js";
 import { type Logger, Warnings } from "./warnings.js";
+import { runWorker } from "./worker.js";
+import { main } from "./worker/main.js";
+import type { WorkerOptions } from "./worker/options.js";
 
 // consign's own marker for a pushed message has the consumer's name. Under that name, the handler would take
 // every request for a duplicate.
@@ -89,7 +93,7 @@ class UnknownTypeError extends Error {
   override name = "UnknownTypeError";
 }
 
-/** An idempotent consumer. `name` is that of the `[[consumer]]` in consign's config. */
+/** An idempotent consumer. If you write consign's config, `name` is that of its `[[consumer]]`. */
 export class Inbox<Tx> {
   /** @internal */
   readonly markers: Markers<Tx>;
@@ -117,6 +121,11 @@ export class Inbox<Tx> {
     this.markers = new Markers(store, this.#warnings, name);
   }
 
+  /** @internal */
+  get logger(): Logger {
+    return this.#warnings.logger;
+  }
+
   /** Registers the handler of one event type. */
   on<Payload = unknown>(type: string, options: HandlerOptions<Payload>, handler: Handler<Tx, Payload>): this {
     if (this.#handlers.has(type)) {
@@ -133,6 +142,24 @@ export class Inbox<Tx> {
     }
     this.#handlers.set(type, { options, identity, begin, handler: handler as Handler<Tx, unknown> });
     return this;
+  }
+
+  /**
+   * Runs the handlers in this process, with `consign run` as a child process that delivers the outbox's events.
+   * Resolves after SIGTERM or SIGINT has drained the worker, or when `untilIdle` is set and no work is left.
+   * Otherwise it rejects with a `WorkerError`. The store's pool stays open.
+   */
+  runWorker(options: WorkerOptions = {}): Promise<void> {
+    return runWorker(this, options);
+  }
+
+  /**
+   * Makes the script a command, and ends the process with its exit code. Without arguments, the script runs the
+   * worker. `config` prints the worker's config, and `status`, `trace`, `dead` and consign's other commands run
+   * with that config.
+   */
+  main(options: WorkerOptions = {}, args: readonly string[] = process.argv.slice(2)): Promise<never> {
+    return main(this, options, args);
   }
 
   /** Applies a message from your own broker loop. `action` says what to do with it. Never throws. */
@@ -335,19 +362,6 @@ function checkId(id: string | null | undefined): string | null {
     throw new RejectError(`the message id is not text of up to ${MESSAGE_ID_BYTES_MAX} bytes without NUL`);
   }
   return id || null;
-}
-
-/** @internal */
-export function textHeaders(headers: object): Record<string, string> {
-  const text = (value: unknown): string => {
-    if (typeof value === "string") return value;
-    if (Array.isArray(value)) return value.map(text).join(", ");
-    return ArrayBuffer.isView(value) ? new TextDecoder().decode(value as Uint8Array) : encode(value);
-  };
-  const isIterable = Symbol.iterator in headers; // a Map, or the Headers of fetch
-  const entries = isIterable ? [...(headers as Iterable<[string, unknown]>)] : Object.entries(headers);
-  const present = entries.filter(([, value]) => value !== undefined && value !== null);
-  return Object.fromEntries(present.map(([name, value]) => [name.toLowerCase(), text(value)]));
 }
 
 function noHandler({ type }: BrokerMessage): string {

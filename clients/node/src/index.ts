@@ -21,3 +21,5 @@ export { rawJson, type RawJson } from "./json.js";
 export { ConflictError, PartlyAppliedError, RejectError, type Result, RetryLaterError } from "./result.js";
 export { type JoinOptions, Store, type StoreOptions, type TransactionOptions } from "./store.js";
 export type { Logger } from "./warnings.js";
+export { WorkerError } from "./worker/error.js";
+export type { WorkerOptions } from "./worker/options.js";

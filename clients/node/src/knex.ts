@@ -1,6 +1,17 @@
-import { type Dialect, type Driver, type Guard, override, refused, type Value } from "./driver.js";
+import {
+  type Dialect,
+  type Driver,
+  type Guard,
+  override,
+  type PoolDescription,
+  refused,
+  type Value,
+} from "./driver.js";
 import { requireLibrary, unsupportedDatabase } from "./libraries.js";
 import { Store, type StoreOptions } from "./store.js";
+import { cannotDerive } from "./worker/database-url.js";
+import { type MysqlSettings, mysqlUrl } from "./worker/mysql-url.js";
+import { type PgClientClass, postgresUrl } from "./worker/postgres-url.js";
 
 /** The parts of a Knex instance and of its client that the store uses. */
 interface Internals<Tx> {
@@ -10,6 +21,11 @@ interface Internals<Tx> {
 }
 interface Client<Tx> {
   dialect: string;
+  /** The module pg or mysql2. */
+  driver: { Client?: PgClientClass; ConnectionConfig?: new (settings: object) => MysqlSettings };
+  config: { connection?: unknown };
+  connectionSettings: object;
+  pool?: { max?: number };
   query(connection: unknown, query: string | { sql: string }): Promise<unknown>;
   transaction(work: (tx: Tx) => unknown, ...rest: unknown[]): unknown;
 }
@@ -49,9 +65,24 @@ export function knexStore<Tx extends { isTransaction?: boolean }>(
     },
     query: async (tx, sql, values) => (await send(tx, sql, values)).rows,
     execute: async (tx, sql, values) => (await send(tx, sql, values)).rowCount,
+    describePool: () => describePool(internals(knex).client),
     guard: (tx, guard) => override(guardClient(tx, guard), refused(guard, "commit", "rollback")),
   };
   return new Store(driver, options);
+}
+
+function describePool<Tx>(client: Client<Tx>): PoolDescription {
+  const { driver, connectionSettings } = client;
+  const url = () => {
+    if (typeof client.config.connection !== "object")
+      throw cannotDerive("Knex has no fixed connection settings");
+    if (DIALECTS[client.dialect] === "postgres") return postgresUrl(driver.Client, connectionSettings);
+    if (!driver.ConnectionConfig) throw cannotDerive("the client of Knex is not mysql2");
+    // mysql2 changes its argument, and Knex hides the password from a spread.
+    const copy = Object.defineProperties({}, Object.getOwnPropertyDescriptors(connectionSettings));
+    return mysqlUrl(new driver.ConnectionConfig(copy));
+  };
+  return { size: client.pool?.max, url };
 }
 
 /** Knex sends its own COMMIT through the original client. */

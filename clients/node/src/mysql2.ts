@@ -3,6 +3,7 @@ import { type Driver, type Guard, override, refused } from "./driver.js";
 import { requireLibrary } from "./libraries.js";
 import { watchPool } from "./outside.js";
 import { Store, type StoreOptions } from "./store.js";
+import { describeMysqlPool } from "./worker/mysql-url.js";
 
 // Status flags of the MySQL protocol.
 const IN_TRANSACTION = 1;
@@ -48,6 +49,7 @@ export function mysqlDriver(pool: Pool): Driver<Connection> {
     },
     execute: async (connection, sql, values) =>
       (await connection.execute<ResultSetHeader>(sql, values))[0].affectedRows,
+    describePool: () => describeMysqlPool(pool.pool),
     guard: guardConnection,
   };
 }

@@ -4,6 +4,7 @@ import { databaseCode } from "./errors.js";
 import { requireLibrary } from "./libraries.js";
 import { watchPool } from "./outside.js";
 import { Store, type StoreOptions } from "./store.js";
+import { describePgPool } from "./worker/postgres-url.js";
 
 const NO_ACTIVE_TRANSACTION = "25P01";
 
@@ -53,6 +54,7 @@ export function pgDriver(pool: Pool): Driver<ClientBase> {
     },
     query: async (client, sql, values) => (await client.query<Record<string, unknown>>(sql, values)).rows,
     execute: async (client, sql, values) => (await client.query(sql, values)).rowCount ?? 0,
+    describePool: () => describePgPool(pool),
     guard: (client, guard) =>
       override(client, { ...refused(guard, "release", "end"), query: guardedQuery(client, guard) }),
   };

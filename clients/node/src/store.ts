@@ -45,6 +45,8 @@ export class Store<Tx> {
   /** @internal */
   readonly driver: Driver<Tx>;
   /** @internal */
+  readonly schema: string | undefined;
+  /** @internal */
   readonly prefix: string;
   /** @internal */
   readonly warnings: Warnings;
@@ -59,6 +61,7 @@ export class Store<Tx> {
     }
     if (!["postgres", "mysql"].includes(driver.dialect)) throw unsupportedDatabase(driver.dialect);
     this.driver = driver;
+    this.schema = schema;
     this.prefix = schema ? `${schema}.` : "";
     this.warnings = new Warnings(logger);
     this.#joinsImplicitly = joins === "implicit";

@@ -4,10 +4,15 @@ import { requireLibrary, unsupportedDatabase } from "./libraries.js";
 import { OUTSIDE_WRITE } from "./outside.js";
 import { Scope } from "./scope.js";
 import { Store, type StoreOptions } from "./store.js";
+import { unknownPool } from "./worker/database-url.js";
+import { describeMysqlPool } from "./worker/mysql-url.js";
+import { describePgPool } from "./worker/postgres-url.js";
 
 /** The parts of TypeORM's data source and query runner that the store uses. */
 interface Internals<Tx> {
   subscribers: object[];
+  /** After `initialize`, `master` is the pool of pg, or `pool` that of mysql2. */
+  driver: { master?: object; pool?: object };
   createQueryRunner(): Runner & { manager: Transactor<Tx>; release(): Promise<void> };
   createEntityManager(runner: Runner): Tx;
 }
@@ -67,6 +72,11 @@ export function typeormStore<Tx extends { queryRunner?: { isTransactionActive: b
     },
     query: async (tx, sql, values) => (await runnerOf(tx).query(sql, values, true)).records,
     execute: async (tx, sql, values) => (await runnerOf(tx).query(sql, values, true)).affected ?? 0,
+    describePool() {
+      const { master, pool } = source.driver;
+      if (master) return describePgPool(master);
+      return pool ? describeMysqlPool(pool) : unknownPool("the data source is not initialized, or has replicas");
+    },
     guard(tx, guard) {
       const runner = runnerOf(tx);
       storeRunners.add(runner);

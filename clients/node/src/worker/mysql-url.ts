@@ -1,0 +1,49 @@
+// Turns the settings of mysql2 into a URL for consign.
+import type { PoolDescription } from "../driver.js";
+import { cannotDerive, formatUrl, requireKnownTls, unknownPool } from "./database-url.js";
+
+const UNSUPPORTED = ["stream", "authPlugins", "authSwitchHandler", "passwordSha1", "password2"];
+
+/** A part of mysql2's `ConnectionConfig`, in which it has merged its settings, its URL and its defaults. */
+export interface MysqlSettings {
+  host: string;
+  port: number;
+  user?: string;
+  password?: string;
+  database?: string;
+  socketPath?: string;
+  ssl: false | { rejectUnauthorized?: boolean; verifyIdentity?: boolean };
+}
+
+interface Pool {
+  config?: { connectionLimit?: number; connectionConfig?: MysqlSettings };
+}
+
+/** Takes the pool of mysql2's callback API, which every other pool of mysql2 wraps. */
+export function describeMysqlPool(value: object | undefined): PoolDescription {
+  const pool = value as Pool | undefined;
+  const settings = pool?.config?.connectionConfig;
+  if (!settings) return unknownPool("the pool does not expose its connection settings");
+  return {
+    size: pool.config?.connectionLimit || undefined, // 0 means no limit
+    url: () => mysqlUrl(settings),
+  };
+}
+
+export function mysqlUrl(settings: MysqlSettings): string {
+  const unsupported = UNSUPPORTED.find((name) => Reflect.get(settings, name));
+  if (unsupported) throw cannotDerive(`the pool has the setting "${unsupported}"`);
+
+  const { host, port, user, password, database, socketPath, ssl } = settings;
+  const parameters = { socket: socketPath, ...(ssl ? tlsParameters(ssl) : {}) };
+  return formatUrl({ scheme: "mysql", host, port, user, password, database, parameters });
+}
+
+function tlsParameters(ssl: Exclude<MysqlSettings["ssl"], false>): Record<string, string | undefined> {
+  requireKnownTls(ssl, ["rejectUnauthorized", "verifyIdentity"]);
+  if (ssl.rejectUnauthorized === false) return { "ssl-mode": "required" };
+  return {
+    "ssl-mode": ssl.verifyIdentity ? "verify_identity" : "verify_ca",
+    "ssl-ca": process.env.NODE_EXTRA_CA_CERTS,
+  };
+}
