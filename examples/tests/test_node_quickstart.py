@@ -14,6 +14,8 @@ from projects import ROOT, plain_url
 from servers import Database, Processes, reserved_port, variable
 from shop_node import NODE
 
+FILE = re.compile(r"^<!-- file: \S+/(\S+) -->\n```ts\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+
 
 @pytest.mark.servers
 @pytest.mark.parametrize("installs", [False, pytest.param(True, marks=pytest.mark.full)])
@@ -31,18 +33,15 @@ def test_node_quick_start_bills_the_sale(database: Database, installs: bool, tmp
         for name in ("node_modules", "package.json"):
             (folder / name).symlink_to(NODE.project.folder / name)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CONSIGN_")}
-    environment["CONSIGN__DASHBOARD__LISTEN"] = "127.0.0.1:0"
     environment["PATH"] = f"{programs}{os.pathsep}{os.environ['PATH']}"
 
     with ExitStack() as cleanup:
         port = cleanup.enter_context(reserved_port())
-        # Only the database and the port change, so that test runs can share a machine.
         guide = (ROOT / "docs/guides/node.md").read_text().split("\n## ")[1]
-        guide = guide.replace("8000", str(port))
         guide = guide.replace("postgres://app:secret@localhost/sales", plain_url(database.url))
-        (program,) = re.findall(r"^```ts\n(.*?)^```$", guide, re.MULTILINE | re.DOTALL)
         steps = re.findall(r"^```sh\n(.*?)^```$", guide, re.MULTILINE | re.DOTALL)
-        (folder / "sales.ts").write_text(program)
+        for name, code in FILE.findall(guide):
+            (folder / name).write_text(code)
         script = "".join(steps if installs else steps[1:])
         shell = subprocess.Popen(["sh", "-ec", script], cwd=folder, env=environment, start_new_session=True)
         cleanup.callback(kill_group, shell)

@@ -16,7 +16,7 @@ BLOCK = re.compile(
     re.MULTILINE | re.DOTALL,
 )
 UNQUOTED = ("sh", "console", "sql", "text")
-GUIDES = [*(language.name for language in LANGUAGES), "own-consumers"]
+GUIDES = [*(language.name for language in LANGUAGES), "own-consumers", "worker"]
 
 
 @pytest.fixture(scope="module")

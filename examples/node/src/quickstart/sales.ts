@@ -1,6 +1,4 @@
-import { readFileSync } from "node:fs";
-import { createServer } from "node:http";
-import { expressHandler, Inbox } from "consign-outbox";
+import { Inbox } from "consign-outbox";
 import { pgStore } from "consign-outbox/pg";
 import { Pool } from "pg";
 
@@ -8,10 +6,7 @@ export const pool = new Pool({ connectionString: process.env.DATABASE_URL, allow
 pool.on("error", console.warn); // without a listener, losing an idle connection would end the process
 const store = pgStore(pool, { schema: "consign", joins: "explicit" });
 
-interface Sale {
-  id: number;
-  amount: number;
-}
+type Sale = { id: number; amount: number };
 
 // The producer: both rows are stored, or neither.
 export async function sell(sale: Sale): Promise<void> {
@@ -22,16 +17,12 @@ export async function sell(sale: Sale): Promise<void> {
 }
 
 // The consumer: the handler takes effect once per sale.
-const inbox = new Inbox("app", store).on<Sale>("Sold", { key: "sale:{id}:sold" }, async (tx, sale) => {
+export const inbox = new Inbox("app", store).on<Sale>("Sold", { key: "sale:{id}:sold" }, async (tx, sale) => {
   await tx.query("INSERT INTO invoice VALUES ($1, $2)", [sale.id, sale.amount]);
 });
-export const server = createServer(expressHandler(inbox, readFileSync("webhook.key", "utf8")));
 
-if (process.argv[2] === "setup") {
+if (process.argv[2] === "sell") {
   await pool.query("CREATE TABLE sale (id INT PRIMARY KEY, amount INT NOT NULL)");
   await pool.query("CREATE TABLE invoice (sale_id INT NOT NULL, amount INT NOT NULL)");
-} else if (process.argv[2] === "serve") {
-  server.listen(8000, "127.0.0.1");
-} else if (process.argv[2] === "sell") {
   await sell({ id: 1, amount: 100 });
 }

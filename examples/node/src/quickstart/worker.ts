@@ -1,0 +1,3 @@
+import { inbox } from "./sales.js";
+
+await inbox.main();
