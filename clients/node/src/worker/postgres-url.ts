@@ -47,6 +47,7 @@ export function postgresUrl(Client: PgClientClass | undefined, settings: object)
       host: isSocket ? host : undefined,
       options,
       pgbouncer: written.pgbouncer,
+      sslmode: written.sslmode === "disable" ? "disable" : undefined,
       ...(ssl ? tlsParameters(typeof ssl === "object" ? ssl : {}, written) : {}),
     },
   });

@@ -49,6 +49,7 @@ export function testPostgresUrls(): void {
       [{ connectionString: base, ssl: { rejectUnauthorized: false } }, `${base}?sslmode=require`],
       [{ connectionString: base, database: "overridden" }, base],
       [written("sslmode=require"), `${base}?sslmode=verify-full`],
+      [written("sslmode=disable"), `${base}?sslmode=disable`],
       [written("sslmode=no-verify"), `${base}?sslmode=require`],
       [written(`sslrootcert=${FILE}`), `${base}?sslmode=verify-full&sslrootcert=${FILE}`],
       [
