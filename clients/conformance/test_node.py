@@ -2,15 +2,19 @@
 
 import os
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
+from typing import Any
 from uuid import uuid4
 
 import pytest
 
+import variants_python
 from projects import plain_url
 from servers import Database, variable
 from service import Service
-from variants_node import FULL_PROGRAM
+from variants_node import FULL_PROGRAM, WORKERS
+from workers import Site
 
 pytestmark = pytest.mark.servers
 
@@ -47,6 +51,24 @@ def test_worker_finds_the_database_of_each_library(service: Service, tmp_path: P
         )
     finally:
         database.drop()
+
+
+def test_worker_prints_the_same_config_as_in_python(tmp_path: Path) -> None:
+    options: dict[str, Any] = {"concurrency": 3, "ordered": True, "timeout_seconds": 90, "retention_days": 9}
+    configs = []
+
+    for program in (WORKERS[0], variants_python.WORKERS[0]):
+        program.project.prepare()
+        (tmp_path / program.language).mkdir()
+        database = Database("postgres", f"worker_{uuid4().hex[:12]}")
+        try:
+            with closing(Site(program, database, tmp_path / program.language)) as site:
+                configs.append([site.run("config", **each).stdout.read_text() for each in ({}, options)])
+        finally:
+            database.drop()
+
+    assert configs[0] == configs[1]
+    assert "ordered = true" in configs[0][1]
 
 
 @pytest.mark.full

@@ -17,6 +17,7 @@ from uuid import uuid4
 
 import pytest
 
+import variants_node
 import variants_python
 from servers import DEADLINE_SECONDS, Database, reserved_port
 from service import running
@@ -25,7 +26,7 @@ from workers import Program, Site, Worker, command_line, is_running
 pytestmark = pytest.mark.servers
 
 # Add a language's programs here.
-PROGRAMS = [*variants_python.WORKERS]
+PROGRAMS = [*variants_python.WORKERS, *variants_node.WORKERS]
 
 # Plain CI also runs such a test on MySQL, and with the programs for further libraries on PostgreSQL.
 everywhere = pytest.mark.everywhere

@@ -3,6 +3,7 @@
 from sqlalchemy import URL
 
 from projects import NPM_FLAGS, VERSION, WORK, Command, Project, Variant, plain_url
+from workers import Program
 
 NPM_INSTALL = [
     "npm",
@@ -56,3 +57,12 @@ VARIANTS = [
     Variant("node", "knex", ("express",), FULL_PROGRAM, launch, full=True),
     Variant("node", "typeorm", ("express",), FULL_PROGRAM, launch, full=True),
 ]
+
+
+def encoded_url(url: URL) -> str:
+    """SQLAlchemy leaves a space in a password as it is. pg would then encode the whole URL a second time."""
+    return plain_url(url).replace(" ", "%20")
+
+
+# The program uses pg or mysql2. test_node.py runs a worker on each of the other libraries.
+WORKERS = [Program("node", "plain", PROGRAM, ["node", "dist/worker.js"], encoded_url, is_main=True)]

@@ -1,7 +1,7 @@
 import { exitCodeOf, WorkerError } from "./error.js";
 
 export const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
-// As in consign, a signal that repeats within this interval counts once. `npm start` passes on a Ctrl-C that the
+// As in consign, signals within this interval count as one. `npm start` passes on a Ctrl-C that the
 // terminal has also sent to the worker.
 const DEBOUNCE_MS = 100;
 
@@ -33,7 +33,7 @@ export class StopSignals {
       this.received = signal;
       this.#receivedAt = performance.now();
       this.#drain();
-    } else if (signal !== this.received || performance.now() - this.#receivedAt >= DEBOUNCE_MS) {
+    } else if (performance.now() - this.#receivedAt >= DEBOUNCE_MS) {
       const message = "stopped at once by a second signal: unfinished events will be delivered again";
       this.#force(new WorkerError(message, exitCodeOf(signal)));
     }
