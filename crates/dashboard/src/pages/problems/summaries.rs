@@ -286,6 +286,16 @@ pub fn summary_of(code: &str) -> Option<(HelpPage, &'static str, &'static str)> 
             "The consumer's queue does not exist, or is not visible to this account.",
             "消费者的队列不存在，或当前账号无权查看。",
         ),
+        "outbox-purge-failing" => (
+            Doctor,
+            "The purge of sent events keeps failing, so the outbox grows.",
+            "已发送事件的清理持续失败，outbox 表会不断增长。",
+        ),
+        "marker-purge-failing" => (
+            Doctor,
+            "The purge of old markers keeps failing, so their table grows.",
+            "过期去重记录的清理持续失败，该表会不断增长。",
+        ),
         "purge-cutoff-future" => (
             Doctor,
             "The cut-off of a marker purge is in the future, so new events become dead letters.",
