@@ -190,7 +190,6 @@ def test_workers_share_the_work_and_a_killed_one_loses_nothing(site: Site) -> No
     assert sorted(site.effects()) == sorted(jobs)
 
 
-@pytest.mark.only_worker(language="python")
 def test_first_worker_leaves_a_part_of_the_backlog_to_the_second(site: Site) -> None:
     for _ in range(100):
         site.emit(**site.held)

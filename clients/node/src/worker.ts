@@ -3,6 +3,7 @@
 // The child has its own session, so a terminal's Ctrl-C reaches only the worker. The child's standard input is a
 // pipe, whose end starts its drain. That pipe also ends if the worker is killed.
 import type { Inbox } from "./inbox.js";
+import { Scope } from "./scope.js";
 import type { Logger } from "./warnings.js";
 import { checkExit, WorkerError } from "./worker/error.js";
 import {
@@ -26,6 +27,11 @@ export async function runWorker<Tx>(
   command = "consign",
 ): Promise<void> {
   checkOptions(options);
+  if (Scope.active(inbox.store.driver)) {
+    throw new WorkerError(
+      "the worker cannot start inside an open transaction, whose events it would not see: commit first",
+    );
+  }
   warnOfSmallPool(inbox, options.concurrency ?? DEFAULT_CONCURRENCY);
 
   const setup = await Setup.create(inbox, options, command);

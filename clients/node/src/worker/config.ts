@@ -7,6 +7,10 @@ export const URL_VARIABLE = "DATABASE_URL";
 // consign's defaults have the same distances from its default timeout.
 const LEASE_MARGIN_SECONDS = 15;
 const DRAIN_MARGIN_SECONDS = 5;
+// With consign's usual limit, one worker would claim a whole burst of slow events, and leave the others idle.
+const USUAL_HELD_ROWS = 1000;
+const HELD_ROWS_PER_HANDLER = 16;
+const HELD_ROWS_MIN = 64;
 
 /** The text has no secret. The database's URL is in a variable, and the signing key in a file. */
 export function renderConfig(
@@ -16,6 +20,13 @@ export function renderConfig(
   pushUrl: string,
 ): string {
   const timeout = wholeSeconds(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+  const concurrency = options.concurrency ?? DEFAULT_CONCURRENCY;
+  const heldRows = Math.max(HELD_ROWS_MIN, HELD_ROWS_PER_HANDLER * concurrency);
+  // In ordered mode, the workers divide the aggregates instead.
+  const sharing = options.ordered
+    ? { mode: "ordered" }
+    : { sweep_delay_seconds: 0, held_rows: heldRows < USUAL_HELD_ROWS ? heldRows : undefined };
+
   return [
     section("[store]", {
       url: `\${${URL_VARIABLE}}`,
@@ -24,7 +35,7 @@ export function renderConfig(
     }),
     section("[[outbox]]", { table: "outbox_event", retention_days: options.retentionDays }),
     section("[relay]", {
-      ...(options.ordered ? { mode: "ordered" } : { sweep_delay_seconds: 0 }),
+      ...sharing,
       publish_deadline_seconds: timeout,
       lease_seconds: timeout + LEASE_MARGIN_SECONDS,
       drain_seconds: timeout + DRAIN_MARGIN_SECONDS,
@@ -33,7 +44,7 @@ export function renderConfig(
       name,
       push_to: pushUrl,
       success_status: 204,
-      concurrency: options.concurrency ?? DEFAULT_CONCURRENCY,
+      concurrency,
       ordered: options.ordered ? true : undefined,
       signing_files: [KEY_FILE],
     }),

@@ -70,6 +70,11 @@ function testStart<Tx>(fixture: Fixture<Tx>): void {
     assert.equal(fixture.takeWarnings("at most 10 connections").length, 1);
   });
 
+  test("a worker does not start inside a transaction", () =>
+    fixture.store.transaction(() =>
+      assert.rejects(givenToConsign(fixture.store), /inside an open transaction/),
+    ));
+
   test("a worker names an invalid option", async () => {
     for (const options of [{ concurrency: 0 }, { timeoutMs: 60 }, { retentionDays: 1 }]) {
       const message = new RegExp(`^${Object.keys(options).join()} is`);
