@@ -6,7 +6,8 @@ use consign_config::Config;
 use consign_core::finding::Severity;
 use consign_operations::internal::{
     HealthVerdict, OutboxesStatus, PROBLEMS_SHOWN, ProblemGroup, RuntimeProblem, ServiceStatus, Status,
-    Subject, VerificationProblemKind, VerificationReport, group_by_cause, with_config_flag, wrap,
+    Subject, VerificationProblemKind, VerificationReport, group_by_cause, with_config_flag,
+    with_user_command, wrap,
 };
 use consign_operations::output::{self, Style, Table, printable, shortened};
 use consign_store::diagnostic::counted;
@@ -57,7 +58,7 @@ fn verdict(verdict: HealthVerdict, problems: &[ProblemGroup<'_>]) -> String {
             (Style::Red, "UNKNOWN", "a lookup failed, so the numbers and problems below are incomplete")
         }
     };
-    format!("{}: {text}\n", style.paint(&stdout(), word))
+    format!("{}: {}\n", style.paint(&stdout(), word), with_user_command(text))
 }
 
 fn outbox_table(outboxes: &OutboxesStatus) -> String {
