@@ -91,6 +91,17 @@ def test_mysqls_schema_and_time_zone_are_kept(stub: Path) -> None:
 
 
 @on_mysql
+def test_mysqls_schema_replaces_the_database_of_a_given_url(stub: Path) -> None:
+    url = URL.set(query={"ssl-mode": "disabled"}).render_as_string(hide_password=False)
+
+    Inbox("billing", create_engine(URL), schema="other").run_worker(
+        binary=stub, until_idle=True, database_url=url
+    )
+
+    assert read_record(stub)[:2] == ("other", {"ssl-mode": "disabled"})
+
+
+@on_mysql
 def test_mysqls_tls_is_kept(stub: Path) -> None:
     assert derive(stub, ssl={"check_hostname": False})[1] == {"ssl-mode": "required"}
     with pytest.raises(WorkerError, match=r"ssl_cipher.*database_url"):

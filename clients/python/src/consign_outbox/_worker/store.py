@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from .._driver import Driver, Transaction, is_postgres
 from .._log import log
 from .options import Invocation, WorkerError
+from .url import with_database
 
 
 @dataclass(frozen=True)
@@ -20,7 +21,7 @@ def find_store(driver: Driver[Transaction], schema: str | None, invocation: Invo
     url = invocation.options.get("database_url") or ""
     # An inbox whose `around` hook selects the database cannot connect here.
     if url.startswith(("mysql", "mariadb")):
-        return Store(url)
+        return Store(with_database(url, schema) if schema else url)
     if url and schema:
         return Store(url, schema)
 

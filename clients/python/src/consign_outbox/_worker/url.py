@@ -102,6 +102,10 @@ def mysql_url(parameters: Parameters, database: str) -> str:
     return _write("mysql", host, given.get("port"), given["user"], password, database, query)
 
 
+def with_database(url: str, database: str) -> str:
+    return re.sub(r"^([^/]*//[^/?]*)[^?]*", lambda found: f"{found[1]}/{quote(database, safe='')}", url)
+
+
 def _take_mysql_tls(given: dict[str, Any]) -> dict[str, Any]:
     """Removes the known TLS arguments, and returns consign's parameters for them."""
 
