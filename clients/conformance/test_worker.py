@@ -287,6 +287,8 @@ def test_consign_ends_with_a_killed_worker(site: Site) -> None:
 
     site.until("consign to end", lambda: is_running(child), False)
     site.release()
+    # Unless consign has seen the broken connection first, it has left the event claimed.
+    site.database.execute(f"UPDATE {site.prefix}outbox_event SET locked_until = created_at")
     site.run_until_idle()
     assert site.effects() == [job]
 

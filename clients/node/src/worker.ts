@@ -1,7 +1,7 @@
 // A worker: the inbox's handlers in this process, and `consign run` as its child, which pushes to them.
 //
 // The child has its own session, so a terminal's Ctrl-C reaches only the worker. The child's standard input is a
-// pipe, whose end starts its drain. That pipe also ends if the worker is killed.
+// pipe. Any input starts the child's drain. If the worker is killed, the pipe ends, and the child exits at once.
 import type { Inbox } from "./inbox.js";
 import { Scope } from "./scope.js";
 import type { Logger } from "./warnings.js";
@@ -66,7 +66,8 @@ async function supervise(setup: Setup, args: string[], signals: StopSignals): Pr
     detached: true,
     windowsHide: true,
   });
-  void signals.first.then(() => child.process.stdin?.destroy());
+  const input = child.process.stdin?.on("error", () => {}); // the child may have exited already
+  void signals.first.then(() => input?.write("\n"));
 
   const end = await Promise.race([child.ended, signals.second]).catch(async (error: unknown) => {
     child.process.kill("SIGKILL");

@@ -17,7 +17,7 @@ from sqlalchemy.orm import scoped_session, sessionmaker
 
 from sales import IS_MYSQL, NOTHING, SCHEMA, URL, Sale
 
-# Records its URL and its config beside itself, and then waits for the end of its input unless it is idle.
+# Records its URL and its config beside itself, and then waits for the request to drain unless it is idle.
 STUB = f"""#!{sys.executable} -S
 import json, os, sys
 if sys.argv[1] == "version":
@@ -26,7 +26,7 @@ record = [os.environ["DATABASE_URL"], open(os.environ["CONSIGN_CONFIG"]).read()]
 with open(__file__ + ".json", "w") as file:
     json.dump(record, file)
 if "--until-idle" not in sys.argv:
-    sys.stdin.read()
+    sys.stdin.readline()
     open(__file__ + ".drained", "w").close()
 """
 on_postgres = pytest.mark.skipif(IS_MYSQL, reason="concerns PostgreSQL")

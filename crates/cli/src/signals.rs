@@ -1,6 +1,6 @@
 //! Handles SIGTERM and Ctrl-C. The first signal starts a graceful shutdown, and the second exits immediately.
 
-use std::io;
+use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use crate::platform::StopSignals;
 pub use crate::platform::watch_terminal;
 
-/// Exit code after a second signal.
+/// Exit code after a second signal, or the death of a worker's process.
 const FORCED: i32 = 1;
 
 /// Signals within this interval count as one. `timeout` and some supervisors signal a process and, within a
@@ -39,13 +39,22 @@ pub fn watch_between_steps(trigger: ShutdownTrigger) -> anyhow::Result<()> {
     )
 }
 
-/// Starts a graceful shutdown at the end of standard input, which tells a child that its parent is stopping or gone.
-/// That does not count as a signal, because a supervisor may also signal both processes.
-pub fn watch_stdin(trigger: Arc<ShutdownTrigger>) {
+/// Follows a worker's process, which is the parent of this one, through standard input.
+///
+/// Any input starts a graceful shutdown. That does not count as a signal, because a supervisor may also signal both
+/// processes. The end of input means that the parent has died, which one of the pushed events may have caused. This
+/// process then exits as if it had crashed too. The leases expire, and the next relay isolates such an event as a
+/// suspected poison message. After a graceful shutdown, it would push the same events together again and again.
+pub fn watch_parent(trigger: Arc<ShutdownTrigger>) {
     std::thread::spawn(move || {
-        let _ = io::copy(&mut io::stdin(), &mut io::sink());
-        tracing::info!("draining, because the parent process is stopping or has ended");
-        trigger.request();
+        let mut input = io::stdin();
+        if input.read_exact(&mut [0]).is_ok() {
+            tracing::info!("draining, because the worker is stopping");
+            trigger.request();
+            let _ = io::copy(&mut input, &mut io::sink());
+        }
+        tracing::error!("the worker's process has ended: exiting immediately; claimed events are retried when their leases expire");
+        std::process::exit(FORCED);
     });
 }
 
@@ -56,7 +65,11 @@ fn watch_with(
 ) -> anyhow::Result<()> {
     let mut signals = StopSignals::listen()?;
     if std::env::var_os(STOP_WITH_STDIN).is_some() {
-        watch_stdin(Arc::clone(&trigger));
+        let trigger = Arc::clone(&trigger);
+        std::thread::spawn(move || {
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            trigger.request();
+        });
     }
 
     tokio::spawn(async move {

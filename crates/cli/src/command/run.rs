@@ -76,8 +76,8 @@ pub struct RunArguments {
     /// How long --until-idle waits, such as 30s or 10m.
     #[arg(long, value_name = "AGE", default_value = "30s", value_parser = age::parse, requires = "until_idle")]
     timeout: Duration,
-    /// Internal to the client packages: reserve the outbox for the config's only consumer, and stop at the end of
-    /// standard input.
+    /// Internal to the client packages: reserve the outbox for the config's only consumer, drain on any input, and exit at the
+    /// end of input.
     #[arg(long, hide = true)]
     worker: bool,
     /// Internal to the client packages: reserve the outbox even if another inbox or relay has used it.
@@ -352,7 +352,7 @@ impl Controls {
         let trigger = Arc::new(trigger);
         signals::watch(Arc::clone(&trigger))?;
         if worker.is_some() {
-            signals::watch_stdin(trigger);
+            signals::watch_parent(trigger);
         } else {
             signals::watch_terminal(trigger)?;
         }

@@ -1,6 +1,7 @@
 //! `consign run --worker`, as the client packages start it, and `CONSIGN_COMMAND`.
 
 use std::fs::File;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -40,6 +41,10 @@ impl Worker {
         Self { process: command.spawn().unwrap(), log }
     }
 
+    fn request_drain(&mut self) {
+        self.process.stdin.as_mut().unwrap().write_all(b"\n").unwrap();
+    }
+
     fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap()
     }
@@ -68,10 +73,10 @@ impl Worker {
         assert_contains(&self.log(), parts);
     }
 
-    /// Asserts that the worker starts, and that it ends with its standard input. Returns its log.
+    /// Asserts that the worker starts, and that it drains on request. Returns its log.
     async fn run_briefly(mut self) -> String {
         assert!(self.is_admitted().await, "{}", self.log());
-        self.process.stdin = None;
+        self.request_drain();
         self.assert_exit(0, &["relay drained"]).await;
         self.log()
     }
@@ -245,7 +250,7 @@ async fn a_worker_that_cannot_write_its_record_claims_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
-async fn a_worker_waits_for_a_locked_record_until_its_input_ends() {
+async fn a_worker_waits_for_a_locked_record_until_it_is_asked_to_stop() {
     let (deployment, shop, handler) = with_shop(Database::Postgres).await;
     deployment.insert_event("e-1", "Job", "[1]").await;
     let pool = &deployment.postgres().pool;
@@ -253,14 +258,14 @@ async fn a_worker_waits_for_a_locked_record_until_its_input_ends() {
     let mut worker = Worker::start(&shop, &[]);
     worker.until_logged("cannot check whether another inbox").await;
 
-    worker.process.stdin = None;
+    worker.request_drain();
 
     worker.assert_exit(0, &["waiting for the store"]).await;
     assert!(handler.exchanges().is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_end_of_input_and_a_signal_are_one_drain() {
+async fn a_request_and_a_signal_are_one_drain() {
     let (deployment, ..) = with_shop(Database::Sqlite).await;
     // A push that gets no answer keeps the drain from ending.
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -282,13 +287,26 @@ async fn the_end_of_input_and_a_signal_are_one_drain() {
     };
     let push = timeout(WAIT_LIMIT, receive).await.expect("no push has arrived");
 
-    worker.process.stdin = None;
-    worker.until_logged("because the parent process").await;
+    worker.request_drain();
+    worker.until_logged("because the worker is stopping").await;
     kill_process(Pid::from_child(&worker.process), Signal::TERM).unwrap();
     worker.until_logged("a second signal exits").await;
     drop(push);
 
     worker.assert_exit(0, &["relay drained"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_death_of_the_parent_counts_as_a_crash() {
+    let (deployment, shop, handler) = with_shop(Database::Sqlite).await;
+    deployment.insert_event("e-1", "Job", r#"["hang"]"#).await;
+    let mut worker = Worker::start(&shop, &[]);
+    deployment.eventually(WAIT_LIMIT, "the push", async || !handler.exchanges().is_empty()).await;
+
+    worker.process.stdin = None;
+
+    worker.assert_exit(1, &["the worker's process has ended"]).await;
+    assert_eq!(deployment.lines("SELECT status FROM outbox_event").await, ["SENDING"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -31,7 +31,8 @@ class Consign:
     def start_detached(self, arguments: Sequence[str]) -> subprocess.Popen[bytes]:
         """Starts a process that a terminal's Ctrl-C does not reach.
 
-        Its input is a pipe that closes when this process ends, even by SIGKILL.
+        Any input makes it drain. It exits at once at the end of its input, so it cannot outlive this process,
+        even after SIGKILL.
         """
         flags = 0
         if sys.platform == "win32":

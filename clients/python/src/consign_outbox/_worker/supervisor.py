@@ -7,7 +7,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from types import FrameType
 from typing import Any
 
@@ -109,6 +109,7 @@ class Supervisor:
     def _supervise(self, consign: Consign, arguments: list[str]) -> None:
         child = self._child = consign.start_detached(arguments)
         assert child.stdin
+        is_draining = False
         try:
             while child.poll() is None:
                 if len(self._signals) > 1:
@@ -116,8 +117,10 @@ class Supervisor:
                         "stopped at once by a second signal: unfinished events will be delivered again",
                         128 + self._signals[-1],
                     )
-                if self._signals:
-                    child.stdin.close()
+                if self._signals and not is_draining:
+                    is_draining = True
+                    with suppress(OSError):  # the child has just exited
+                        child.stdin.write(b"\n")
                 time.sleep(_POLL_SECONDS)
         finally:
             child.kill()
