@@ -53,7 +53,9 @@ pub fn watch_parent(trigger: Arc<ShutdownTrigger>) {
             trigger.request();
             let _ = io::copy(&mut input, &mut io::sink());
         }
-        tracing::error!("the worker's process has ended: exiting immediately; claimed events are retried when their leases expire");
+        tracing::error!(
+            "the worker's process has ended: exiting immediately; claimed events are retried when their leases expire"
+        );
         std::process::exit(FORCED);
     });
 }

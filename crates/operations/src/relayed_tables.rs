@@ -73,7 +73,7 @@ impl RelayedTable {
         Self { targets: [RouteTarget::Worker { inbox: inbox.into() }].into(), ..self }
     }
 
-    pub fn has_worker(&self) -> bool {
+    fn has_worker(&self) -> bool {
         self.targets.iter().any(|target| matches!(target, RouteTarget::Worker { .. }))
     }
 

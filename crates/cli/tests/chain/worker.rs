@@ -338,12 +338,13 @@ async fn a_worker_delivers_to_one_inbox_only() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn init_names_a_worker_and_accepts_only_its_inbox() {
+async fn init_refuses_the_outbox_of_a_worker_even_under_the_same_name() {
     let (deployment, shop, handler) = with_shop(Database::Sqlite).await;
     Worker::start(&shop, &[]).run_briefly().await;
     let url = handler.url.split('?').next().unwrap();
 
-    for (name, code) in [("mail", 2), ("shop", 0)] {
+    // Two services can have the same name, because both the quick starts and `init` propose one.
+    for name in ["mail", "shop"] {
         let database = deployment
             .store_url()
             .replace("sqlite:", &format!("sqlite:{}/", deployment.folder.path().display()));
@@ -351,7 +352,7 @@ async fn init_names_a_worker_and_accepts_only_its_inbox() {
         let flags = ["--yes", "--database", &database, "--push-to", url, "--name", name, "--config", config];
         let init = run_without_config(&[&["init"], &flags[..]].concat());
 
-        init.assert_stdout(code, &[]);
+        init.assert_stdout(2, &[]);
         assert!(init.mentions("to the worker of the inbox \"shop\""), "{}{}", init.stdout, init.stderr);
     }
 }

@@ -6,8 +6,7 @@
 //!
 //! 1. The replaced config has named the table: it is this service's own.
 //! 2. There is no record: a note says so if a relay has used the table.
-//! 3. The new config sends events only where the record says, or to the inbox of the recorded worker: this is
-//!    probably the same service.
+//! 3. The new config sends events only where the record says: this is probably the same `init` again.
 //! 4. The user has named the table with `--table`: a note gives the recorded destinations.
 //! 5. Otherwise the user must confirm, or gets the command for a separate table.
 
@@ -68,17 +67,14 @@ async fn compare(
     }
 
     let of_table = records.iter().filter(|record| record.table == new.table);
-    let recorded: BTreeSet<RouteTarget> =
-        of_table.clone().flat_map(|record| record.targets.clone()).collect();
+    let recorded: BTreeSet<RouteTarget> = of_table.flat_map(|record| record.targets.clone()).collect();
     if recorded.is_empty() {
         if has_had_relay(outbox).await? {
             draft.notes.push(format!("a relay has already used {table}. {SEPARATE_TABLE}."));
         }
         return Ok(());
     }
-    let replaces_worker =
-        of_table.into_iter().all(|record| record.has_worker() && record.has_same_inbox(&new));
-    if new.targets.is_subset(&recorded) || replaces_worker {
+    if new.targets.is_subset(&recorded) {
         draft.notes.push(format!(
             "a relay already sends the events of {table} to {}. {SEPARATE_TABLE}, and another --name.",
             describe_targets(&recorded)
