@@ -373,7 +373,7 @@ where
             Report::Dead(id, why) => {
                 tracing::error!(
                     outbox, event_id = %id, why = without_body(why),
-                    "event was marked DEAD and will not be retried; see `consign dead`"
+                    "event was marked DEAD and will not be retried; see `consign dead list`"
                 );
             }
             Report::Accused(id, destination, why) => tracing::error!(

@@ -234,7 +234,7 @@ impl WorkerContext for ProcessContext {
                     key,
                     message_id,
                     reason,
-                    "message was dead-lettered; see `consign dead`"
+                    "message was dead-lettered; see `consign dead list`"
                 );
             }
             News::NotDead { key, why } => {

@@ -339,7 +339,7 @@ fn refused<R: Receipt>(unhandled: Delivery<R>) -> Failed<R> {
 async fn record_dead<R: Receipt>(failed: Failed<R>, store: &impl InboxStore, queue: &str) {
     let reason = failed.error.to_string();
     match failed.record_dead(store, queue, None).await {
-        Ok(_) => tracing::error!(queue, reason, "message was dead-lettered; see `consign dead`"),
+        Ok(_) => tracing::error!(queue, reason, "message was dead-lettered; see `consign dead list`"),
         Err((failed, error)) => {
             tracing::error!(
                 queue, reason, %error,

@@ -74,9 +74,10 @@ impl Worker {
         format!(
             "the inbox {:?} cannot use the outbox {table}, because {user}. Each event goes to only one receiver, so \
              the two would take each other's events.\n\
-             To give this inbox its own outbox, {own_outbox}, and run `consign migrate`.\n\
+             To give this inbox its own outbox, {own_outbox}, and run `consign migrate`. With Django's app, set \
+             CONSIGN_SCHEMA instead of that option.\n\
              If the other receiver has stopped for good, or is this inbox under an earlier name, start this worker \
-             once with the option take_over (Node: takeOver).",
+             once with --take-over, or with the option take_over (Node: takeOver).",
             self.inbox
         )
     }

@@ -166,7 +166,7 @@ impl Intake {
             tracing::warn!(
                 table = layout.name, events = detached.len(), %event_id,
                 "unsent events no longer have a pending row in the source table; unless an operator has requeued \
-                 them, they are now dead letters: see `consign dead`"
+                 them, they are now dead letters: see `consign dead list`"
             );
         }
         Ok(())
