@@ -44,14 +44,13 @@ pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProbl
 /// Describes a problem that a relay or a consumer has stored.
 pub(crate) fn reported(config: &Config, stored: &Problem) -> RuntimeProblem {
     let mut problem = RuntimeProblem::from(stored.finding());
-    let has_error = matches!(
+    // The detail of these kinds is an example or a statement.
+    let has_error = !matches!(
         stored.kind,
-        ProblemKind::CannotRead
-            | ProblemKind::RejectedRows
-            | ProblemKind::UnboundQueue
-            | ProblemKind::BlockedGroup
-            | ProblemKind::WaitingRows
-            | ProblemKind::StalledRelay
+        ProblemKind::PositionAsKey
+            | ProblemKind::HiddenRows
+            | ProblemKind::PendingDiffers
+            | ProblemKind::MarkedByOthers
     );
     problem.error_in_text = has_error.then(|| stored.detail.clone());
 
