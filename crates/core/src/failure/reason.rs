@@ -135,6 +135,11 @@ impl<'a> FailureReason<'a> {
         format!("{WAITING}{destination})")
     }
 
+    /// Returns the end of the reason of a row whose own handler is still running. Only that handler's success recalls it.
+    pub(crate) fn handler_mark(event_id: &str) -> String {
+        format!("{WAITING}handler {})", hex::encode(&Sha256::digest(event_id)[..6]))
+    }
+
     /// Returns the end of the reason of a row that waits until a route recovers. It has a hash of the route's name, which
     /// fits any column and character set.
     pub(crate) fn route_mark(route: &str) -> String {

@@ -30,7 +30,7 @@ use crate::route::DestinationName;
 use crate::time::{Monotonic, RandomSource};
 
 use super::Relay;
-use super::failures::recall::{Awaited, Recall, RecallKind, Waits};
+use super::failures::recall::{Awaited, EventTypes, Recall, RecallKind, Waits};
 use super::policy::Policy;
 
 pub(crate) use state::HttpPolicy;
@@ -55,6 +55,14 @@ impl<D: RandomSource> Relay<D> {
         now: Monotonic,
         destination: DestinationName,
     ) -> Option<Recall> {
+        let written = self.written_settlements();
+        if let Some(event) = self.http(&destination).waking.take_late_success(written) {
+            return Some(Recall {
+                awaited: Awaited::Handler(event),
+                kind: RecallKind::Recovery(EventTypes::ALL),
+            });
+        }
+
         let waking =
             (self.waits == Waits::UntilWoken).then(|| self.start_waking(now, &destination)).flatten();
         match waking {

@@ -16,6 +16,7 @@
 
 use std::time::Duration;
 
+use crate::event::EventId;
 use crate::failure::FailureReason;
 use crate::relay::{Input, Relay, RelayPhase};
 use crate::route::DestinationName;
@@ -60,6 +61,8 @@ pub(crate) enum Awaited {
     Destination(DestinationName),
     /// Time for more calls, for one event type or for all that have no failure domain of their own.
     Capacity(DestinationName, Option<String>),
+    /// The success of the handler that has outlasted this event's push.
+    Handler(EventId),
     Route(AwaitedRoute),
 }
 
@@ -97,6 +100,7 @@ impl Recall {
             Awaited::Capacity(name, event_type) => {
                 FailureReason::surplus_of(name.as_str(), event_type.as_deref())
             }
+            Awaited::Handler(event) => FailureReason::handler_mark(event.as_str()),
             Awaited::Route(route) => route.mark(),
         }
     }
@@ -175,6 +179,7 @@ pub fn finish_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, reca
         Awaited::Capacity(name, event_type) => {
             relay.finish_surplus_recall(name, event_type.as_deref(), rows < recall.rows_max());
         }
+        Awaited::Handler(_) => {}
         Awaited::Route(route) => relay.finish_route_recall(route, rows),
     }
     relay.handle(now, Input::Wakeup);

@@ -35,18 +35,12 @@ const HANDLER_WAIT_MAX: Duration = Duration::from_secs(15);
 #[derive(Debug)]
 pub(super) struct KeptSlot {
     event: EventId,
-    timed_out: Monotonic,
-}
-
-impl KeptSlot {
-    pub(super) fn ends(&self) -> Monotonic {
-        self.timed_out.plus(SLOT_KEPT_MAX)
-    }
+    pub(super) ends: Monotonic,
 }
 
 impl HttpPolicy {
     pub(super) fn expire_kept_slots(&mut self, now: Monotonic) {
-        for (id, _) in self.kept.extract_if(.., |_, slot| now >= slot.ends()) {
+        for (id, _) in self.kept.extract_if(.., |_, slot| now >= slot.ends) {
             self.calls.remove(&id);
             self.schedule.invalidate();
         }
@@ -57,8 +51,8 @@ impl HttpPolicy {
         self.kept.len() >= self.shared_slots() && self.kept.keys().any(|call| self.calls[call].domain == id)
     }
 
-    fn slot_kept_for(&self, event: &EventId) -> Option<&KeptSlot> {
-        self.kept.values().find(|slot| slot.event == *event)
+    fn keeps_slot_for(&self, event: &EventId) -> bool {
+        self.kept.values().any(|slot| slot.event == *event)
     }
 
     fn handler_wait(&self) -> Duration {
@@ -76,7 +70,7 @@ impl<D: RandomSource> Relay<D> {
     ) -> Transition {
         let name = &publish.route.destination;
         let http = self.destinations[name].policy.http();
-        if http.slot_kept_for(&publish.pending.event.id).is_some()
+        if http.keeps_slot_for(&publish.pending.event.id)
             && let Transition::Retry { delay, why } | Transition::Release { delay, why } = &mut to
         {
             *delay = http.handler_wait().max(*delay);
@@ -84,7 +78,7 @@ impl<D: RandomSource> Relay<D> {
             if call.group != EventGroup::Retry {
                 *why = FailureReason::Unknown(HANDLER_SLOW).into();
             }
-            why.push_str(&self.handler_mark(name));
+            why.push_str(&self.handler_mark(&publish.pending.event.id));
         }
         to
     }
@@ -97,22 +91,21 @@ impl<D: RandomSource> Relay<D> {
         claim: Claim,
     ) -> Option<Claim> {
         let http = self.destinations[name].policy.http();
-        let Some(slot) = http.slot_kept_for(&claim.event.id) else {
+        if !http.keeps_slot_for(&claim.event.id) {
             return Some(claim);
-        };
+        }
 
-        // A recall for another handler can bring the row back early.
         let wait = http.handler_wait();
-        let state = if now.since(slot.timed_out) < wait { HANDLER_SLOW } else { HANDLER_OVERDUE };
-        let why = format!("{}{}", FailureReason::Unknown(state), self.handler_mark(name));
+        let why =
+            format!("{}{}", FailureReason::Unknown(HANDLER_OVERDUE), self.handler_mark(&claim.event.id));
         self.push_settlement(now, claim.release(wait, why));
         None
     }
 
     /// Returns the end of the reason by which the handler's late success recalls its row (`wait.rs`).
-    fn handler_mark(&self, name: &DestinationName) -> String {
+    fn handler_mark(&self, event: &EventId) -> String {
         match self.waits {
-            Waits::UntilWoken => FailureReason::waiting_mark(name.as_str()),
+            Waits::UntilWoken => FailureReason::handler_mark(event.as_str()),
             Waits::Short => String::new(),
         }
     }
@@ -134,7 +127,7 @@ pub fn running_push<D: RandomSource>(
 /// extra one.
 pub fn keep_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId) {
     let Some((name, event)) = running_push(relay, id) else { return };
-    let slot = KeptSlot { event: event.clone(), timed_out: now };
+    let slot = KeptSlot { event: event.clone(), ends: now.plus(SLOT_KEPT_MAX) };
     let http = relay.http(&name.clone());
 
     http.expire_kept_slots(now);
@@ -150,14 +143,15 @@ pub fn keep_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: Publ
 pub fn free_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId, outcome: &Outcome) {
     for destination in relay.destinations.values_mut() {
         let Policy::Http(http) = &mut destination.policy else { continue };
-        let Some(call) = http.kept.remove(&id).and_then(|_| http.calls.remove(&id)) else { continue };
+        let Some(slot) = http.kept.remove(&id) else { continue };
+        let call = http.calls.remove(&id).expect("the call of a kept slot stays");
         http.schedule.invalidate();
 
         if matches!(outcome, Outcome::Confirmed(_)) {
             destination.circuit.record_response(now);
             http.record_response(now, call);
             if relay.waits == Waits::UntilWoken {
-                http.waking.record_recovery(now, relay.queued_settlements);
+                http.waking.record_late_success(now, slot.event, relay.queued_settlements);
             }
         }
     }

@@ -133,7 +133,7 @@ impl HttpPolicy {
     /// slow.
     pub(crate) fn next_timer(&self) -> Option<Monotonic> {
         let review = self.schedule.next_review().filter(|_| self.must_find_other_types());
-        self.waking.timer().into_iter().chain(review).chain(self.kept.values().map(KeptSlot::ends)).min()
+        self.waking.timer().into_iter().chain(review).chain(self.kept.values().map(|slot| slot.ends)).min()
     }
 
     /// Returns the event's domain, and creates it for the first push of a type.

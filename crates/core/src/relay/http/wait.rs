@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use crate::event::EventId;
 use crate::failure::FailureReason;
 use crate::lease::Claim;
 use crate::relay::Relay;
@@ -24,6 +25,7 @@ use super::state::DomainId;
 const PROBE_WAIT_MIN: Duration = Duration::from_millis(500);
 /// The pause after a recall that found no rows.
 const RECALL_INTERVAL_MAX: Duration = Duration::from_secs(30);
+const LATE_SUCCESSES_MAX: usize = 100;
 
 /// Until when a row behind an open circuit is not needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +51,8 @@ pub(super) struct Waking {
     /// together have not postponed any row yet.
     pause_if_empty: Duration,
     hold: Option<WakeHold>,
+    /// The events whose handlers have succeeded after their timeout, and whose rows are not recalled yet.
+    late_successes: Vec<EventId>,
 }
 
 /// Why a recall is wanted.
@@ -77,6 +81,7 @@ impl Waking {
             has_found_rows: false,
             pause_if_empty: Duration::ZERO,
             hold: None,
+            late_successes: Vec::new(),
         }
     }
 
@@ -86,6 +91,22 @@ impl Waking {
         self.wanted = Some(Wanted::Recovery { settlements });
         self.not_before = now;
         self.hold = Some(WakeHold { until: now.plus(RETURN_MARGIN), woken_at: None });
+    }
+
+    /// Records a success after a timeout (`kept.rs`). It is a recovery that first recalls the event's own row.
+    pub(super) fn record_late_success(&mut self, now: Monotonic, event: EventId, settlements: u64) {
+        // The recalls may be failing. A row that none finds is due soon anyway.
+        if self.late_successes.len() < LATE_SUCCESSES_MAX {
+            self.late_successes.push(event);
+        }
+        self.record_recovery(now, settlements);
+    }
+
+    /// Returns such an event, once the relay has `written` the postponement of its row.
+    pub(super) fn take_late_success(&mut self, written: u64) -> Option<EventId> {
+        let is_ready =
+            matches!(self.wanted, Some(Wanted::Recovery { settlements }) if written >= settlements);
+        self.late_successes.pop_if(|_| is_ready)
     }
 
     /// Records a response outside a recovery, and asks for a recall if rows may still wait. An event whose `age`

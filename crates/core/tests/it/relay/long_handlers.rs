@@ -103,6 +103,20 @@ fn a_late_success_is_recorded_at_once_and_only_a_longer_wait_is_a_problem() {
 }
 
 #[test]
+fn other_successes_do_not_recall_the_row_of_a_running_handler() {
+    let mut system = with_long_handlers(&["Mail"], FOREVER);
+    system.insert("Mail", 7);
+    system.run(seconds(16));
+    let before = system.updates;
+
+    system.run_healthy_traffic(60);
+
+    // A row is claimed and released every 15 seconds.
+    let mail_updates = system.updates - before - 2 * system.delivered.len();
+    assert!(mail_updates <= 7 * 2 * 5, "{mail_updates}");
+}
+
+#[test]
 fn a_shutdown_does_not_wait_for_kept_slots() {
     let mut system = with_long_handlers(&["Mail"], FOREVER);
     system.insert("Mail", 1);
