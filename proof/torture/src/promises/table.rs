@@ -18,6 +18,7 @@ use Table::{Existing, New};
 const ROWS: &[Row] = &[
     row(RefusingMaster, Rocketmq, Mysql, Existing, &[Scheduled, Webhook]),
     row(RefusingMaster, Rocketmq, Postgres, New, &[Large]),
+    row(DistantDatabase, Direct, Postgres, New, &[Push]),
     row(FullServer, Rabbitmq, Postgres, New, &[Push]),
     row(LongMissingTopic, Kafka, Mysql, Existing, &[Scheduled, SecondTopic]),
     row(LongMissingTopic, Rabbitmq, Postgres, New, &[SecondTopic]),
@@ -31,7 +32,6 @@ const ROWS: &[Row] = &[
     row(MediumSilences, Kafka, Postgres, New, &[]).gating(),
     row(MediumSilences, Rabbitmq, Mysql, Existing, &[]),
     row(MediumSilences, Rocketmq, Postgres, Existing, &[Large, Scheduled, Webhook]),
-    row(DistantDatabase, Direct, Postgres, New, &[Push]),
     row(LongHandlers, Direct, Postgres, New, &[Push]).gating(),
     row(EndpointOutage, Direct, Postgres, New, &[Push, Scheduled]),
     row(EndpointOutage, Direct, Mysql, Existing, &[Push]),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use consign_testkit::proxy::{Direction, Flow};
+use consign_testkit::waiting::poll;
 use sqlx::{Connection, PgConnection};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -20,6 +21,8 @@ const QUERY_WAIT_MAX: Duration = Duration::from_secs(12);
 const DISTANT_PERIOD: Duration = Duration::from_mins(1);
 /// The jobs that must be SENT in that period. Two relays have the slots for about 200.
 const DISTANT_JOBS_MIN: u64 = 100;
+/// A relay postpones a slow backlog by up to five minutes, and does not always recall all of it earlier.
+const POSTPONEMENT_MAX: Duration = Duration::from_secs(330);
 /// Longer than the three minutes after which consign replaces a connection.
 const FULL_PERIOD: Duration = Duration::from_secs(200);
 /// PostgreSQL's `too_many_connections`.
@@ -150,6 +153,11 @@ async fn count_sent_jobs(deployment: &Deployment) -> Result<u64> {
 /// Makes the jobs quick, and waits until all of them are applied.
 async fn finish_jobs(deployment: &Deployment) -> Result<()> {
     deployment.endpoint.set(Behaviour::Working);
-    let applied = deployment.wait_until_applied(&format!("SELECT event_id FROM {}", jobs(deployment))).await;
-    applied.context("the jobs did not go on once their handlers were quick")
+    let ids = deployment.database.column(&format!("SELECT event_id FROM {}", jobs(deployment))).await?;
+    let unapplied = || count_unapplied(&deployment.endpoint.calls(), &ids);
+
+    let applied = poll(POSTPONEMENT_MAX, POLL_INTERVAL, async || (unapplied() == 0).then_some(())).await;
+    applied.with_context(|| {
+        format!("{} jobs still waited {POSTPONEMENT_MAX:?} after they became quick", unapplied())
+    })
 }
