@@ -150,6 +150,15 @@ def test_existing_tables_are_adopted_where_they_are(project: Project, schema: st
     assert project.database.rows("SELECT id FROM bookshop_invoice ORDER BY id") == [(1,), (2,)]
 
 
+def test_emit_fails_once_another_service_has_a_second_outbox(project: Project) -> None:
+    project.manage("migrate")
+    project.migrate_with_binary("public")
+
+    assert "set CONSIGN_SCHEMA" in project.manage("shell", "--command", SAVE_ORDER, code=1)
+
+    assert project.database.rows("SELECT event_id FROM public.outbox_event") == []
+
+
 @pytest.mark.full
 def test_setting_chooses_between_two_outboxes(project: Project) -> None:
     for schema in ("consign", "public"):

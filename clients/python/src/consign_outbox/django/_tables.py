@@ -35,10 +35,7 @@ def is_app_installed() -> bool:
 
 
 def find_schema(connection: BaseDatabaseWrapper) -> str | None:
-    """Returns the schema of consign's tables, or None if they are on the search path.
-
-    The search path comes first, because `emit` also uses it without the app.
-    """
+    """Returns the schema of consign's tables, or None if they are on the search path."""
     if connection.vendor != "postgresql":
         return None
     if configured := _configured_schema():
@@ -93,18 +90,21 @@ def _choose_schema(connection: BaseDatabaseWrapper) -> str | None:
     if configured := _configured_schema():
         return configured
 
-    schemas = sorted(_find_outboxes(connection))
-    if len(schemas) > 1:
-        raise ImproperlyConfigured(
-            f"the database {connection.alias!r} has consign's tables in the schemas {' and '.join(schemas)}: "
-            "set CONSIGN_SCHEMA to the schema that this project uses"
-        )
-    return schemas[0] if schemas else OWN_SCHEMA
+    return next(iter(_find_outboxes(connection)), OWN_SCHEMA)
 
 
 def _find_outboxes(connection: BaseDatabaseWrapper) -> dict[str, bool]:
-    """Returns each schema with an outbox, and whether the search path leads to that outbox."""
-    return dict(_query(connection, _FIND_OUTBOXES))
+    """Returns the schema with an outbox, if any, and whether the search path leads to that outbox.
+
+    Of two outboxes, either may belong to another service, which would get this project's events.
+    """
+    outboxes = dict(_query(connection, _FIND_OUTBOXES))
+    if len(outboxes) > 1:
+        raise ImproperlyConfigured(
+            f"the database {connection.alias!r} has consign's tables in the schemas "
+            f"{' and '.join(sorted(outboxes))}: set CONSIGN_SCHEMA to the schema that this project uses"
+        )
+    return outboxes
 
 
 def _list_tables(connection: BaseDatabaseWrapper, schema: str | None) -> set[str]:
