@@ -119,7 +119,7 @@ class Server:
                 while not self._is_closed:
                     reply = self._endpoint.respond(handle_verified, *reader.read_request())
                     connection.sendall(_encode(reply))
-        except Exception:
+        except (Exception, SystemExit):  # a thread would end silently after a handler's sys.exit()
             log.exception("the worker closed a connection after an error, so consign will repeat its push")
         finally:
             self._forget(connection)
