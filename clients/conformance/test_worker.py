@@ -9,6 +9,7 @@ import tomllib
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing
+from datetime import UTC, datetime
 from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -16,6 +17,7 @@ from urllib.request import ProxyHandler, build_opener
 from uuid import uuid4
 
 import pytest
+from standardwebhooks.webhooks import Webhook
 
 import variants_node
 import variants_python
@@ -148,6 +150,34 @@ def test_handler_that_exceeds_the_timeout_is_applied_once(site: Site) -> None:
 
     site.until_all_sent()
     assert (site.effects(), len(site.starts())) == ([job], 1)
+
+
+def test_type_with_a_stuck_handler_cannot_exceed_the_concurrency(site: Site) -> None:
+    site.emit(**site.held)
+    site.start(concurrency=1, timeout_seconds=1)
+    site.until_started(1)
+    config = derived_config(site)
+    port = urlsplit(tomllib.loads(config.read_text())["consumer"][0]["push_to"]).port
+    signer = Webhook(config.with_name("webhook.key").read_text().strip())
+
+    def push(event_type: str) -> int:
+        """Pushes as consign does once it has stopped counting the stuck handler, after five minutes."""
+        key, now, body = str(uuid4()), datetime.now(UTC), '{"sql": []}'
+        headers = {
+            "Consign-Event-Type": event_type,
+            "webhook-id": key,
+            "webhook-timestamp": str(int(now.timestamp())),
+            "webhook-signature": signer.sign(key, now, body),
+        }
+        with closing(HTTPConnection("127.0.0.1", port, timeout=DEADLINE_SECONDS)) as connection:
+            connection.request("POST", "/", body, headers)
+            return connection.getresponse().status
+
+    site.until("the refusal", lambda: push("Job"), 503)
+    assert push("Other") == 204
+    site.release()
+    site.until_all_sent()
+    assert push("Job") == 204
 
 
 def test_timeout_sets_the_lease_and_the_drain(empty_site: Site) -> None:

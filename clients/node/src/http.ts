@@ -65,8 +65,12 @@ export function expressHandler<Tx>(
   };
 }
 
-/** @internal */
-export function endpoint<Tx>(inbox: Inbox<Tx>, secret: string) {
+/** @internal `admit` surrounds the handling of each verified request. */
+export function endpoint<Tx>(
+  inbox: Inbox<Tx>,
+  secret: string,
+  admit: (type: string, handle: () => Promise<Reply>) => Promise<Reply> = (_, handle) => handle(),
+) {
   const key = Buffer.from(/^whsec_([A-Za-z0-9+/]+=*)$/.exec(secret.trim())?.[1] ?? "", "base64");
   if (key.length < SECRET_BYTES_MIN) {
     throw new TypeError(`the secret must be whsec_ and at least ${SECRET_BYTES_MIN} bytes in base64`);
@@ -93,11 +97,13 @@ export function endpoint<Tx>(inbox: Inbox<Tx>, secret: string) {
     }
     const type = unescape(headers["consign-event-type"] ?? "");
     const message = { id, type, body, headers: { ...eventHeaders(headers), ...headers } };
-    const result = await inbox.receive(message, true);
-    if (result.action === "ack") return reply(204, "");
-    if (result.action === "reject") return reply(422, result.reason);
-    if (result.retryAfterMs === undefined) return reply(500, result.reason);
-    return reply(500, result.reason, { "retry-after": String(Math.ceil(result.retryAfterMs / 1000)) });
+    return admit(type, async () => {
+      const result = await inbox.receive(message, true);
+      if (result.action === "ack") return reply(204, "");
+      if (result.action === "reject") return reply(422, result.reason);
+      if (result.retryAfterMs === undefined) return reply(500, result.reason);
+      return reply(500, result.reason, { "retry-after": String(Math.ceil(result.retryAfterMs / 1000)) });
+    });
   };
 }
 
@@ -113,7 +119,8 @@ function eventHeaders(request: Record<string, string>): Record<string, string> {
   return textHeaders(new Map(Object.entries(event).filter(([, value]) => typeof value === "string")));
 }
 
-function reply(status: number, body: string, headers: Record<string, string> = {}): Reply {
+/** @internal */
+export function reply(status: number, body: string, headers: Record<string, string> = {}): Reply {
   return { status, headers: { "content-type": "text/plain; charset=utf-8", ...headers }, body };
 }
 

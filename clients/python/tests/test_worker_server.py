@@ -17,7 +17,8 @@ DEADLINE_SECONDS = 120
 
 @pytest.fixture
 def server() -> Iterator[Server]:
-    with closing(Server(lambda *_: Result(Outcome.APPLIED), nullcontext, concurrency=1)) as server:
+    server = Server(lambda *_: Result(Outcome.APPLIED), nullcontext, concurrency=1, timeout_seconds=60)
+    with closing(server):
         yield server
 
 

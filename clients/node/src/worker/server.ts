@@ -4,6 +4,8 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { endpoint } from "../http.js";
 import type { Inbox } from "../inbox.js";
+import { RunningHandlers } from "./handlers.js";
+import { DEFAULT_CONCURRENCY, DEFAULT_TIMEOUT_MS, type WorkerOptions } from "./options.js";
 
 // consign limits the time of a push. If Node closed an idle connection, consign could be reusing it just then.
 const NO_TIME_LIMITS = { requestTimeout: 0, headersTimeout: 0, keepAliveTimeout: 0 };
@@ -30,8 +32,10 @@ export class PushServer {
     this.#server = createServer({ ...NO_TIME_LIMITS, noDelay: true }, listener);
   }
 
-  static async listen<Tx>(inbox: Inbox<Tx>, secret: string): Promise<PushServer> {
-    const server = new PushServer(endpoint(inbox, secret));
+  static async listen<Tx>(inbox: Inbox<Tx>, secret: string, options: WorkerOptions): Promise<PushServer> {
+    const { concurrency = DEFAULT_CONCURRENCY, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
+    const handlers = new RunningHandlers(concurrency, timeoutMs);
+    const server = new PushServer(endpoint(inbox, secret, handlers.admit));
     // In a cluster, as under PM2, all processes would otherwise share one port, although their secrets differ.
     await once(server.#server.listen({ port: 0, host: "127.0.0.1", exclusive: true }), "listening");
     return server;

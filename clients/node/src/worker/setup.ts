@@ -42,7 +42,7 @@ export class Setup {
     const variables = { [URL_VARIABLE]: withDatabase(url, session.database), CONSIGN_COMMAND: command };
 
     const secret = `whsec_${randomBytes(SECRET_BYTES).toString("base64")}`;
-    const server = await PushServer.listen(inbox, secret);
+    const server = await PushServer.listen(inbox, secret, options);
     const config = renderConfig(inbox.name, options, session, server.url);
 
     let setup: Setup | undefined;

@@ -18,24 +18,28 @@ from .._event import PAYLOAD_BYTES_MAX
 from .._http import Endpoint, Handle, Reply
 from .._log import log
 from .._result import Result
+from .handlers import RunningHandlers, StuckError
 
 HEAD_BYTES_MAX = 32 * 1024
 # Any local user can connect. Beyond consign's own, this many connections may wait without a signed request.
 UNVERIFIED_MAX = 64
 _READ_BYTES = 64 * 1024
 _POLL_SECONDS = 0.1
+# A 503 with Retry-After pauses only its event type, and counts no attempt.
+_STUCK_SECONDS = 15
 _NO_CONTENT = b"HTTP/1.1 204 No Content\r\n\r\n"
 
 Scope = Callable[[], AbstractContextManager[object]]
 
 
 class Server:
-    def __init__(self, handle: Handle, thread_scope: Scope, concurrency: int) -> None:
+    def __init__(self, handle: Handle, thread_scope: Scope, concurrency: int, timeout_seconds: float) -> None:
         """`thread_scope` surrounds all requests of a thread."""
         self.secret = f"whsec_{base64.b64encode(secrets.token_bytes(32)).decode()}"
         self._endpoint = Endpoint(self.secret)
         self._handle = handle
         self._thread_scope = thread_scope
+        self._handlers = RunningHandlers(concurrency, timeout_seconds)
         self._unverified_max = concurrency + UNVERIFIED_MAX
 
         self._lock = threading.Lock()
@@ -109,7 +113,8 @@ class Server:
         ) -> Result:
             with self._lock:
                 self._unverified.pop(connection, None)
-            return self._handle(message_id, event_type, body, headers)
+            with self._handlers.admit(event_type):
+                return self._handle(message_id, event_type, body, headers)
 
         try:
             with self._thread_scope(), suppress(ConnectionError, EOFError):
@@ -117,7 +122,10 @@ class Server:
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 reader = _Reader(connection)
                 while not self._is_closed:
-                    reply = self._endpoint.respond(handle_verified, *reader.read_request())
+                    try:
+                        reply = self._endpoint.respond(handle_verified, *reader.read_request())
+                    except StuckError as error:
+                        reply = Reply(HTTPStatus.SERVICE_UNAVAILABLE, str(error).encode(), _STUCK_SECONDS)
                     connection.sendall(_encode(reply))
         except (Exception, SystemExit):  # a thread would end silently after a handler's sys.exit()
             log.exception("the worker closed a connection after an error, so consign will repeat its push")

@@ -69,7 +69,9 @@ class Supervisor:
 
         binary = find_binary(invocation.options.get("binary"))
         # An operator's command gets a server too, because `doctor` checks that the endpoint is reachable.
-        server = self._server = Server(handle, thread_scope, invocation.concurrency)
+        server = self._server = Server(
+            handle, thread_scope, invocation.concurrency, invocation.timeout_seconds
+        )
         try:
             config = write_config(self._name, invocation, self._store, server.url)
             with configured(binary, config, server.secret, self._store.url, invocation.program) as consign:
