@@ -82,6 +82,7 @@ fn list(visit: &Visit<'_>, all: &[OutboxFinding]) -> Markup {
         let what = html! { (prose(finding.text.as_str())) " " code.quiet { (finding.code) } };
         [severity, text(finding.subject.as_str()), what, prose(finding.fix.as_str())]
     });
-    let headings = visit.say(["Severity", "Subject", "Finding", "Fix"], ["级别", "对象", "发现", "解决办法"]);
+    let headings =
+        visit.say(["Severity", "Subject", "Finding", "Fix"], ["级别", "对象", "检查结果", "修复方法"]);
     html! { @if let Some(total) = total { p { (total) } } (table(headings, rows)) }
 }

@@ -143,9 +143,10 @@ pub fn render_facts(visit: &Visit<'_>, report: &LinkedReport, title: &str) -> Ma
 
 fn render_verdict(visit: &Visit<'_>, verdict: &TraceVerdict<'_>) -> Markup {
     let (level, chinese) = match verdict {
-        TraceVerdict::Applied(places) => {
-            (Some(Level::Good), format!("已完成，已在 {} 生效。", places.join("、")))
-        }
+        TraceVerdict::Applied(places) => (
+            Some(Level::Good),
+            format!("已完成：{} 已处理此事件，或已处理与它重复的事件。", places.join("、")),
+        ),
         TraceVerdict::Ended => (None, "没有待处理的步骤，各步骤的结果见下表。".into()),
         TraceVerdict::Stopped(fact) => (
             Some(Level::Bad),

@@ -164,7 +164,7 @@ pub fn list(
 
     let headings = visit.say(
         ["Event", "Type", "Destination", "Aggregate", "Due", "Age", "Attempts", "Last error"],
-        ["事件", "类型", "目的地", "聚合", "到期时间", "已存在", "尝试次数", "最近的错误"],
+        ["事件", "类型", "目的地", "聚合", "可发送时间", "已等待", "尝试次数", "最近的错误"],
     );
     html! { @if !events.is_empty() { div.events { (table(headings, rows)) } } }
 }
@@ -184,7 +184,7 @@ fn stuck_events(visit: &Visit<'_>, outbox: &str) -> Markup {
     });
     let headings = visit.say(
         ["Stuck events", "Destination", "Oldest", "Example", "Last error"],
-        ["滞留的事件", "目的地", "最早", "示例", "最近的错误"],
+        ["滞留的事件", "目的地", "最长等待", "示例", "最近的错误"],
     );
     html! {
         @if let Some(failure) = &found.failure { (Level::Bad.notice(text(failure.as_str()))) }

@@ -135,7 +135,7 @@ pub fn render_other_queues(visit: &Visit<'_>, figures: &Figures) -> Markup {
             ]
         })
     });
-    table(visit.say(["Other queue", "Broker", "Messages"], ["其他队列", "中间件", "消息数"]), rows)
+    table(visit.say(["Other queue", "Broker", "Messages"], ["其他队列", "消息中间件", "消息数"]), rows)
 }
 
 /// In ordered mode, renders the partitions of each outbox. Of many outboxes, renders tabs and only the chosen one.

@@ -69,7 +69,7 @@ pub fn render_document(visit: &Visit<'_>, title: &str, content: &Markup) -> Stri
 
 fn render_top_bar(visit: &Visit<'_>) -> Markup {
     let sought =
-        visit.say("Event id or its start, type, key, aggregate", "事件 ID 或其开头、类型、业务键、聚合");
+        visit.say("Event id or its start, type, key, aggregate", "事件 ID 或前缀、类型、业务键、聚合");
     // The link shows the current theme, and switches to the next one.
     let (next, theme) = match visit.theme {
         "light" => ("system", visit.say("Light", "浅色")),

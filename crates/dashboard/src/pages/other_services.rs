@@ -35,7 +35,7 @@ pub fn render_scope(visit: &Visit<'_>, list: RecordList, is_empty: bool) -> Mark
     let (records, all_clear, none_here) = match list {
         RecordList::DeadLetters => (
             visit.say("dead letters", "死信"),
-            visit.say("No dead letters in the database.", "表中没有待处理的死信。"),
+            visit.say("No dead letters in the database.", "数据库中没有待处理的死信。"),
             visit.say("No dead letters in this service's own database.", "本服务自己的数据库中没有死信。"),
         ),
         RecordList::Conflicts => (
@@ -69,6 +69,12 @@ pub fn render_scope(visit: &Visit<'_>, list: RecordList, is_empty: bool) -> Mark
                     format!("{service} 服务的{records}保存在它自己的数据库中。"),
                 ))
                 (render_link(visit, service, list))
+                @if let (RecordList::DeadLetters, Some(url)) = (list, page_url(visit, service, "")) {
+                    " · "
+                    a href=(url) rel="noreferrer" {
+                        (visit.say("Its overview has the messages that are still retried", "仍在重试的消息见它的总览"))
+                    }
+                }
                 span.cause.quiet { code { (text(command.as_str())) } }
             }
         }
@@ -78,15 +84,21 @@ pub fn render_scope(visit: &Visit<'_>, list: RecordList, is_empty: bool) -> Mark
 /// Links to a list in another service's dashboard, or names the service if its address is not known. That address
 /// comes from a config file, and is not certain enough for a link to a record's id.
 pub fn render_link(visit: &Visit<'_>, service: &str, list: RecordList) -> Markup {
-    let theirs = visit.config.neighbours.get(service).and_then(|it| it.config().ok()??.dashboard);
-    let Some(address) = theirs.and_then(|theirs| address(&visit.site.gate.settings, &theirs)) else {
+    let Some(url) = page_url(visit, service, list.page()) else {
         let line =
             visit.say(format!("Handle it in service {service}."), format!("请在 {service} 服务中处理。"));
         return text(line.as_str());
     };
     let label =
         visit.say(format!("Open the dashboard of service {service}"), format!("打开 {service} 服务的仪表盘"));
-    html! { a href={ (address) "/" (list.page()) } rel="noreferrer" { (label) } }
+    html! { a href=(url) rel="noreferrer" { (label) } }
+}
+
+fn page_url(visit: &Visit<'_>, service: &str, page: &str) -> Option<String> {
+    let theirs = visit.config.neighbours.get(service)?.config().ok()??.dashboard?;
+    let address = address(&visit.site.gate.settings, &theirs)?;
+    // The cookie with the language does not reach a dashboard under another host name.
+    Some(format!("{address}/{page}{}", visit.say("", "?language=zh")))
 }
 
 /// Returns the address at which a browser that has reached `ours` can reach `theirs`, unless it is the same.

@@ -76,7 +76,7 @@ fn render_outboxes(visit: &Visit<'_>, figures: &Figures) -> Markup {
     outboxes.extend(shown.into_iter().map(|(name, age)| (name, row(name, age))));
     let words = visit.say(
         ["Outboxes", "Events committed by your service.", "waiting", "sending", "oldest"],
-        ["发件箱", "事件行已提交。", "等待中", "发送中", "最早"],
+        ["发件箱", "事件行已提交。", "等待中", "发送中", "最长等待"],
     );
     render_card(visit, 0, words, outboxes.into_iter())
 }
@@ -104,7 +104,7 @@ fn render_destinations(visit: &Visit<'_>, figures: &Figures) -> Markup {
             "failed/s",
             "response time",
         ],
-        ["目的地", "发往中间件和 HTTP 服务的事件。", "发布/秒", "失败/秒", "耗时"],
+        ["目的地", "发往消息中间件和 HTTP 接口的事件。", "发布/秒", "失败/秒", "耗时"],
     );
     render_card(visit, 1, words, destinations)
 }

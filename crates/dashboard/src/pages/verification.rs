@@ -44,5 +44,5 @@ fn in_chinese(report: &VerificationReport) -> String {
         .filter(|(count, _)| *count > 0)
         .map(|(count, word)| format!("{word} {count}"))
         .collect();
-    if parts.is_empty() { "未核验".into() } else { parts.join("，") }
+    if parts.is_empty() { "无法核验".into() } else { parts.join("，") }
 }

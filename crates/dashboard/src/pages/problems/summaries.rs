@@ -103,7 +103,7 @@ pub fn summary_of(code: &str) -> Option<(HelpPage, &'static str, &'static str)> 
             "某些行的状态无效，relay 不会领取它们。",
         ),
         "outbox-date-null" | "outbox-date-form" => {
-            (Doctor, "Some rows have no valid due time.", "某些行没有有效的到期时间。")
+            (Doctor, "Some rows have no valid due time.", "某些行没有有效的可发送时间。")
         }
         "outbox-key-type" => (
             Doctor,
@@ -228,7 +228,7 @@ pub fn summary_of(code: &str) -> Option<(HelpPage, &'static str, &'static str)> 
         "other-service-failures" => (
             DeadLetters,
             "Events have failed in another service, and must be handled there.",
-            "事件在另一个服务中处理失败，请到该服务中处理。",
+            "事件在另一个服务中消费失败，请前往该服务排查。",
         ),
         "conflicts-open" => (
             Conflicts,
