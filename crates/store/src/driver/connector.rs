@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use crate::driver::server::{Server, ServerAddress, SqlxConnection};
 
-/// Time limit for a ROLLBACK or a ping, after which the connection is closed.
+/// Time limit for a ROLLBACK, the COMMIT of a read, or a ping, after which the connection is closed.
 pub(super) const CLEANUP_LIMIT: Duration = Duration::from_secs(5);
 
 /// A connection that has been idle for this long is pinged before use.

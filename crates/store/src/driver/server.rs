@@ -230,11 +230,12 @@ impl<S: Server> Pools<S> {
         }
     }
 
-    /// Runs read-only `work` on the general pool. If the driver began a transaction for it, rolls that back.
+    /// Runs read-only `work` on the general pool. If the driver began a transaction for it, commits that, because
+    /// monitoring tools treat rollbacks as failures. The result is valid even if the COMMIT fails.
     pub(super) async fn read(&self, work: ErasedWork) -> Result<(), StoreError> {
         let connection = self.begin_and_run(None, work).await?;
         if self.server().begin(None).is_some() {
-            self.roll_back(connection).await;
+            self.end_transaction(connection, "COMMIT").await;
         } else {
             connection.give_back();
         }
@@ -255,7 +256,7 @@ impl<S: Server> Pools<S> {
                 Ok(())
             }
             Ok(Err(error)) => {
-                self.roll_back(connection).await;
+                self.end_transaction(connection, "ROLLBACK").await;
                 let (CommitError::RolledBack(error) | CommitError::Unknown(error)) =
                     self.classify_commit(&error);
                 Err(error)
@@ -304,7 +305,7 @@ impl<S: Server> Pools<S> {
                 if let UnitError::Sql(error) = &error {
                     self.retire_connections_on(error);
                 }
-                self.roll_back(connection).await;
+                self.end_transaction(connection, "ROLLBACK").await;
                 Err(error.meaning())
             }
             Err(_) => {
@@ -318,9 +319,9 @@ impl<S: Server> Pools<S> {
         }
     }
 
-    /// Closes the connection if the ROLLBACK fails.
-    async fn roll_back(&self, mut connection: Borrowed<S>) {
-        if let Ok(Ok(())) = timeout(CLEANUP_LIMIT, self.connector.run(connection.inner(), "ROLLBACK")).await {
+    /// Ends a transaction that has no changes to keep. Closes the connection if `statement` fails.
+    async fn end_transaction(&self, mut connection: Borrowed<S>, statement: &str) {
+        if let Ok(Ok(())) = timeout(CLEANUP_LIMIT, self.connector.run(connection.inner(), statement)).await {
             connection.give_back();
         }
     }

@@ -50,6 +50,9 @@ pub(super) const TIMEOUTS: &str = "SET LOCAL lock_timeout = '2s'; SET LOCAL stat
 /// and the planner would then scan a whole backlog or all markers. The statements of handlers are not affected.
 pub(super) const NO_SCANS: &str = "SET LOCAL enable_seqscan = off";
 
+/// Follows BEGIN as a separate statement, because a proxy may send `BEGIN READ ONLY` to a replica.
+const READ_ONLY: &str = "SET TRANSACTION READ ONLY";
+
 /// Makes the server plan each claim and settle anew. While the table is empty, a search by id may use any index
 /// that contains the id. If that plan were cached, it would be slow once the table has grown.
 const RELAY_PLANS: &str = "SET LOCAL enable_bitmapscan = off; SET LOCAL plan_cache_mode = force_custom_plan";
@@ -78,7 +81,9 @@ pub(super) struct Sessions {
     /// The configured settings, each in the form that follows `SET`.
     pub(super) settings: Vec<String>,
     /// The script that begins a transaction with only consign's own statements.
-    pub(super) begin: String,
+    begin: String,
+    /// The same for a transaction that must not write.
+    pub(super) begin_read: String,
     /// The same for claims and settles, with `RELAY_PLANS` and `send_limit`.
     begin_relay: String,
     /// The script that begins a transaction with a handler, whose statements keep the usual query plans.
@@ -168,6 +173,7 @@ impl Database {
         let password = options.password.clone();
         let sessions = Sessions {
             begin_relay: format!("{begin}; {RELAY_PLANS}; {}", send_limit(unit_timeout)),
+            begin_read: format!("{begin}; {READ_ONLY}"),
             begin_handler: base,
             begin,
             options,
@@ -311,7 +317,8 @@ impl Server for Sessions {
             // A pooler needs the transaction, and so do a configured schema and time zone.
             Some(Purpose::Autocommit) if self.settings.is_empty() && !self.options.pooled => None,
             Some(Purpose::Claim | Purpose::Settle) => Some(&self.begin_relay),
-            Some(Purpose::Autocommit | Purpose::General) | None => Some(&self.begin),
+            Some(Purpose::Autocommit | Purpose::General) => Some(&self.begin),
+            None => Some(&self.begin_read),
         }
     }
 

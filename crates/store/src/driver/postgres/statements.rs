@@ -59,7 +59,7 @@ impl Link<'_> {
             }
             if self.reading {
                 // If this fails, so does the next query.
-                let again = AssertSqlSafe(format!("ROLLBACK; {}", self.sessions.begin));
+                let again = AssertSqlSafe(format!("ROLLBACK; {}", self.sessions.begin_read));
                 let _ = raw_sql(again).execute(&mut *self.connection).await;
             }
         }

@@ -236,11 +236,7 @@ impl LeasedSource {
                 // Skip the locked rows, and write the others again. Looking for locks needs a privilege that the
                 // account may lack. If it fails or finds no lock, the caller tries again.
                 Err(error @ StoreError::Contended(_)) => {
-                    let select = self.layout.list_query(sql::SOURCE_IDS, &group, &[(Flag::UNLOCKED, true)]);
-                    let Ok(unlocked) = self.source.list(select, |row| self.layout.key.read_id(row)).await
-                    else {
-                        return Err(error);
-                    };
+                    let Ok(unlocked) = self.find_unlocked(&group).await else { return Err(error) };
                     if unlocked.len() == group.len() {
                         return Err(error);
                     }
@@ -264,6 +260,21 @@ impl LeasedSource {
 
         self.skip(&skipped).await?;
         Ok(Written::Except(skipped.into_iter().map(|(row, _)| row.id).chain(still_pending).collect()))
+    }
+
+    /// Returns the ids of the rows that no other transaction has locked. The query locks them briefly, which a read
+    /// must not do.
+    async fn find_unlocked(&self, rows: &[RowKey]) -> Result<Vec<String>, StoreError> {
+        let select = self.layout.list_query(sql::SOURCE_IDS, rows, &[(Flag::UNLOCKED, true)]);
+        let layout = Arc::clone(&self.layout);
+        let finding = self.source.outbox.store().transact(Purpose::Settle, move |session| {
+            async move {
+                let rows = select.fetch_all(session).await?;
+                Ok(rows.iter().map(|row| layout.key.read_id(row)).collect::<Result<_, _>>()?)
+            }
+            .boxed()
+        });
+        finding.await
     }
 
     /// Counts the rows that any program has marked as sent, claimed or, if sent rows are deleted, removed.
