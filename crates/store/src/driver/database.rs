@@ -23,7 +23,7 @@ pub(crate) enum Purpose {
     /// A relay's claim of outbox rows.
     Claim,
     /// Work that needs no transaction, such as a poll. Where the dialect `autocommits`, any statements may run, and
-    /// each commits by itself. Elsewhere, use it only for a query, which runs outside a transaction if it can.
+    /// each commits by itself. Elsewhere, use it only for a query without parameters, which takes one round trip.
     Autocommit,
     /// Settles, sweeps, leases, and any other write of a relay to pending rows. As with claims, the server ends the
     /// transaction of a relay that is frozen or cut off.

@@ -39,12 +39,15 @@ use crate::driver::{Driver, SqlxBackend};
 const MINIMUM: Minimum = Minimum { product: "PostgreSQL", version: "14" };
 
 /// Does not say READ WRITE, because that would override `default_transaction_read_only`, with which operators
-/// stop writes to an old primary. Every statement is short, so JIT compilation would cost more than it saves.
-const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL jit = off";
+/// stop writes to an old primary.
+const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED";
+
+/// Every statement is short, so JIT compilation would cost more than it saves.
+const NO_JIT: &str = "SET LOCAL jit = off";
 
 /// Bounds work on the server, which does not notice during a statement that its client has gone. The settings are
 /// local, because a pooler would pass those of a session on to other clients.
-pub(super) const TIMEOUTS: &str = "SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeout = '10s'";
+const TIMEOUTS: &str = "SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeout = '10s'";
 
 /// Keeps consign's own statements on their indexes. Its tables are often new or empty when they are analyzed,
 /// and the planner would then scan a whole backlog or all markers. The statements of handlers are not affected.
@@ -88,6 +91,8 @@ pub(super) struct Sessions {
     begin_relay: String,
     /// The script that begins a transaction with a handler, whose statements keep the usual query plans.
     begin_handler: String,
+    /// The settings that precede a query outside a transaction, in the same message.
+    pub(super) before_poll: String,
     /// Whether a COMMIT has timed out, so that its session may still exist on the server.
     abandoned_commit: Arc<AtomicBool>,
 }
@@ -166,15 +171,16 @@ impl Database {
             address = address.statement_cache_capacity(0);
         }
         let Options { connections_max, connect_timeout, unit_timeout, .. } = options;
-        let base = settings
-            .iter()
-            .fold(format!("{BEGIN}; {TIMEOUTS}"), |begin, setting| begin + "; SET LOCAL " + setting);
+        let common =
+            settings.iter().fold(format!("{NO_JIT}; {TIMEOUTS}"), |all, one| all + "; SET LOCAL " + one);
+        let base = format!("{BEGIN}; {common}");
         let begin = format!("{base}; {NO_SCANS}; {}", idle_limit(unit_timeout));
         let password = options.password.clone();
         let sessions = Sessions {
             begin_relay: format!("{begin}; {RELAY_PLANS}; {}", send_limit(unit_timeout)),
             begin_read: format!("{begin}; {READ_ONLY}"),
             begin_handler: base,
+            before_poll: format!("{common}; {NO_SCANS}"),
             begin,
             options,
             settings,
@@ -268,12 +274,12 @@ impl Server for Sessions {
     }
 
     fn session<'c>(&'c self, connection: &'c mut PgConnection, reading: bool) -> Session<'c> {
-        Session::new(Link { connection, sessions: self, reading, needs_timeouts: false })
+        Session::new(Link { connection, sessions: self, reading, is_poll: false })
     }
 
     fn session_for<'c>(&'c self, connection: &'c mut PgConnection, purpose: Option<Purpose>) -> Session<'c> {
-        let needs_timeouts = self.begin(purpose).is_none();
-        Session::new(Link { connection, sessions: self, reading: purpose.is_none(), needs_timeouts })
+        let is_poll = self.begin(purpose).is_none();
+        Session::new(Link { connection, sessions: self, reading: purpose.is_none(), is_poll })
     }
 
     /// Checks the server's version. After a COMMIT has timed out, also refuses the connection while commits wait
@@ -314,10 +320,9 @@ impl Server for Sessions {
     /// Returns the script that begins a transaction, if the work needs one. Read-only work has no `purpose`.
     fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
         match purpose {
-            // A pooler needs the transaction, and so do a configured schema and time zone.
-            Some(Purpose::Autocommit) if self.settings.is_empty() && !self.options.pooled => None,
+            Some(Purpose::Autocommit) => None,
             Some(Purpose::Claim | Purpose::Settle) => Some(&self.begin_relay),
-            Some(Purpose::Autocommit | Purpose::General) => Some(&self.begin),
+            Some(Purpose::General) => Some(&self.begin),
             None => Some(&self.begin_read),
         }
     }

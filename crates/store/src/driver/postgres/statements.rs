@@ -17,7 +17,7 @@ use sqlx::{
 };
 
 use super::DIALECT;
-use super::connection::{NO_SCANS, Sessions, TIMEOUTS};
+use super::connection::Sessions;
 use super::parameters::Signature;
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::store_error;
@@ -31,9 +31,9 @@ pub(super) struct Link<'c> {
     pub(super) sessions: &'c Sessions,
     /// Whether the transaction only reads, so that it can begin again after an error.
     pub(super) reading: bool,
-    /// Set outside a transaction, where each query must be sent in one message with [`TIMEOUTS`]. That needs the
+    /// Set outside a transaction, where each query must be sent in one message with its settings. That needs the
     /// simple query protocol, so the query cannot have parameters, and returns its values as text.
-    pub(super) needs_timeouts: bool,
+    pub(super) is_poll: bool,
 }
 
 impl Link<'_> {
@@ -85,10 +85,11 @@ impl Statements for Link<'_> {
     fn fetch<'a>(&'a mut self, bound: Bound<'a>, take: Take<'a>) -> BoxFuture<'a, sqlx::Result<()>> {
         async move {
             let fetching = async {
-                let mut rows = if self.needs_timeouts {
-                    // The statements of one message share an implicit transaction, and take one round trip.
-                    // `NO_SCANS` makes a query without an index look costly enough for JIT compilation.
-                    let script = format!("{TIMEOUTS}; {NO_SCANS}; SET LOCAL jit = off; {}", bound.sql);
+                let mut rows = if self.is_poll {
+                    // The statements of one message share an implicit transaction, also behind a pooler, and take one
+                    // round trip. The server plans the query each time, because sqlx cannot send a prepared statement
+                    // together with the settings.
+                    let script = format!("{}; {}", self.sessions.before_poll, bound.sql);
                     raw_sql(AssertSqlSafe(script)).fetch(&mut *self.connection)
                 } else {
                     self.query(&bound).await?.fetch(&mut *self.connection)
