@@ -17,11 +17,17 @@ use crate::driver::session::{Query, Row, Session};
 use crate::driver::unit::{self, ErasedWork, UnitError, run_uncancelled};
 pub(crate) use crate::driver::{Backend, Database};
 
+/// The length from which a list needs a query plan of its own, as [`Purpose::Claim`] gives it. PostgreSQL searches a
+/// list by hashing only if it plans the query with that list as a constant.
+pub(crate) const LONG_LIST: usize = 64;
+
 /// Selects a connection pool on a server. Each purpose has its own permits, so that none can starve another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// A relay's claim of outbox rows.
     Claim,
+    /// Like `Claim`, for frequent queries that follow an index without a sort, and may therefore keep their plans.
+    OrderedRead,
     /// Work that needs no transaction, such as a poll. Where the dialect `autocommits`, any statements may run, and
     /// each commits by itself. Elsewhere, use it only for a query without parameters, which takes one round trip.
     Autocommit,

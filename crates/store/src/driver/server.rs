@@ -278,7 +278,7 @@ impl<S: Server> Pools<S> {
     ) -> Result<Borrowed<S>, StoreError> {
         let pool = match purpose {
             Some(Purpose::Autocommit) => &self.polls,
-            Some(Purpose::Claim) => &self.claims,
+            Some(Purpose::Claim | Purpose::OrderedRead) => &self.claims,
             Some(Purpose::Settle) => &self.settles,
             Some(Purpose::General) | None => {
                 // The application may use a clone of the handlers' pool, although no handler runs.

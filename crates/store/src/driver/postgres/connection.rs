@@ -60,6 +60,10 @@ const READ_ONLY: &str = "SET TRANSACTION READ ONLY";
 /// that contains the id. If that plan were cached, it would be slow once the table has grown.
 const RELAY_PLANS: &str = "SET LOCAL enable_bitmapscan = off; SET LOCAL plan_cache_mode = force_custom_plan";
 
+/// Makes the server plan a query once. Without sorts, only the index with the query's order is left to choose, whatever
+/// the statistics say at that time.
+const KEPT_PLANS: &str = "SET LOCAL enable_sort = off; SET LOCAL plan_cache_mode = force_generic_plan";
+
 /// CREATE SCHEMA IF NOT EXISTS would need the privilege to create schemas even if this one exists.
 const CREATE_SCHEMA: &str = "DO $$ BEGIN IF current_schema() IS NULL THEN \
     EXECUTE 'CREATE SCHEMA ' || split_part(current_setting('search_path'), ',', 1); END IF; END $$";
@@ -89,6 +93,8 @@ pub(super) struct Sessions {
     pub(super) begin_read: String,
     /// The same for claims and settles, with `RELAY_PLANS` and `send_limit`.
     begin_relay: String,
+    /// Like `begin_relay`, with `KEPT_PLANS`.
+    begin_ordered_read: String,
     /// The script that begins a transaction with a handler, whose statements keep the usual query plans.
     begin_handler: String,
     /// The settings that precede a query outside a transaction, in the same message.
@@ -178,6 +184,7 @@ impl Database {
         let password = options.password.clone();
         let sessions = Sessions {
             begin_relay: format!("{begin}; {RELAY_PLANS}; {}", send_limit(unit_timeout)),
+            begin_ordered_read: format!("{begin}; {KEPT_PLANS}; {}", send_limit(unit_timeout)),
             begin_read: format!("{begin}; {READ_ONLY}"),
             begin_handler: base,
             before_poll: format!("{common}; {NO_SCANS}"),
@@ -322,6 +329,7 @@ impl Server for Sessions {
         match purpose {
             Some(Purpose::Autocommit) => None,
             Some(Purpose::Claim | Purpose::Settle) => Some(&self.begin_relay),
+            Some(Purpose::OrderedRead) => Some(&self.begin_ordered_read),
             Some(Purpose::General) => Some(&self.begin),
             None => Some(&self.begin_read),
         }

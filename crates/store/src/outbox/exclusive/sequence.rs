@@ -23,7 +23,7 @@ use futures_util::FutureExt;
 use super::LeaderTable;
 use super::take::lock_due_rows;
 use super::unclaimed::UnclaimedKey;
-use crate::driver::database::{Database, Purpose};
+use crate::driver::database::{Database, LONG_LIST, Purpose};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::relay::claim::{DueRow, into_claims, mark, read_unclaimed, rows_that_fit};
@@ -102,39 +102,51 @@ struct SequencedPage {
 /// The result of the part of a claim that needs no transaction.
 enum UnlockedRead {
     Nothing(Claimed),
+    /// The page may lack an earlier row, so the leader must plan again.
+    Discarded,
     Rows(Fetched),
     RowsToLock(SequencedPage),
+}
+
+/// Chooses the transaction for the queries of `plan`. Without a backlog, planning a read costs PostgreSQL almost as much
+/// as running it.
+fn purpose_of(plan: &Plan, store: &Database) -> Purpose {
+    match plan {
+        _ if store.dialect().autocommits => Purpose::Autocommit,
+        Plan::Read(read) if read.horizon.is_none() && read.excluded.len() < LONG_LIST => Purpose::OrderedRead,
+        Plan::Read(_) | Plan::FindHorizon | Plan::Wait(_) => Purpose::Claim,
+    }
 }
 
 impl SequenceFetch {
     /// Fetches the rows for the request, and registers them with the leader's state.
     pub(super) async fn run(self, store: &Database) -> Result<Claimed, StoreError> {
         let this = Arc::new(self);
-        let rejected_rows = &this.table.prepared.rejected_rows;
-        let purpose = if store.dialect().autocommits { Purpose::Autocommit } else { Purpose::Claim };
-        let plan = match this.plan() {
-            Plan::Wait(claimed) => return Ok(claimed),
-            plan @ (Plan::FindHorizon | Plan::Read(_)) => plan,
-        };
+        let fetched = loop {
+            let plan = match this.plan() {
+                Plan::Wait(claimed) => return Ok(claimed),
+                plan @ (Plan::FindHorizon | Plan::Read(_)) => plan,
+            };
+            let fetch = Arc::clone(&this);
+            let found = store.transact(purpose_of(&plan, store), move |session| {
+                async move { fetch.without_locks(session, plan).await }.boxed()
+            });
 
-        let fetch = Arc::clone(&this);
-        let found = store.transact(purpose, move |session| {
-            async move { fetch.without_locks(session, plan).await }.boxed()
-        });
-
-        let fetched = match found.await? {
-            UnlockedRead::Nothing(claimed) => return Ok(claimed),
-            UnlockedRead::Rows(fetched) => fetched,
-            UnlockedRead::RowsToLock(page) => {
-                let page = Arc::new(page);
-                let attempt = |rejected| {
-                    let fetch = Arc::clone(&this);
-                    let page = Arc::clone(&page);
-                    store.transact(Purpose::Claim, move |session| {
-                        async move { fetch.with_locks(session, &page, &rejected).await }.boxed()
-                    })
-                };
-                rejected_rows.run_without_rejected(attempt).await?
+            match found.await? {
+                UnlockedRead::Nothing(claimed) => return Ok(claimed),
+                UnlockedRead::Discarded => {}
+                UnlockedRead::Rows(fetched) => break fetched,
+                UnlockedRead::RowsToLock(page) => {
+                    let page = Arc::new(page);
+                    let attempt = |rejected| {
+                        let fetch = Arc::clone(&this);
+                        let page = Arc::clone(&page);
+                        store.transact(Purpose::Claim, move |session| {
+                            async move { fetch.with_locks(session, &page, &rejected).await }.boxed()
+                        })
+                    };
+                    break this.table.prepared.rejected_rows.run_without_rejected(attempt).await?;
+                }
             }
         };
 
@@ -146,7 +158,7 @@ impl SequenceFetch {
         InSequence(&mut self.leadership.leader()).plan_read(self.leadership.now(), &self.request)
     }
 
-    /// Follows the leader's plans until one gives a page or says to wait. Takes the page's rows unless they need
+    /// Follows the leader's plans until one reads a page or says to wait. Takes the page's rows unless they need
     /// locks.
     async fn without_locks(
         &self,
@@ -161,11 +173,10 @@ impl SequenceFetch {
                     let horizon = row.map(|row| row.get("position")).transpose()?;
                     InSequence(&mut self.leadership.leader()).set_horizon(horizon);
                 }
-                Plan::Read(read) => {
-                    if let Some(page) = self.read_page(session, read).await? {
-                        break page;
-                    }
-                }
+                Plan::Read(read) => match self.read_page(session, read).await? {
+                    Some(page) => break page,
+                    None => return Ok(UnlockedRead::Discarded),
+                },
             }
             plan = self.plan();
         };

@@ -14,11 +14,8 @@ use futures_util::FutureExt;
 use super::expression::failure_of_expression;
 use super::page;
 use super::writes::LeasedSource;
-use crate::driver::database::Purpose;
+use crate::driver::database::{LONG_LIST, Purpose};
 use crate::sql;
-
-/// The length from which a list needs a query plan of its own; see [`LeasedSource::read_purpose`].
-const LONG_LIST: usize = 64;
 
 impl LeasedSource {
     /// Returns the *horizon*, at which a scan of the table ends: the highest sequence of a pending row, as text.
@@ -79,8 +76,7 @@ impl LeasedSource {
     /// Chooses between autocommit and a claim's transaction, for a query whose longest list has `list_length`
     /// items.
     ///
-    /// Autocommit saves round trips. But PostgreSQL (`dialect.arrays`) searches a long list by hashing only if it
-    /// plans the query with that list as a constant, which a claim's transaction ensures.
+    /// Autocommit saves round trips, but a [`LONG_LIST`] needs the plan of a claim's transaction.
     pub(super) fn read_purpose(&self, list_length: usize) -> Purpose {
         let dialect = self.layout.dialect;
         let needs_own_plan = dialect.arrays && list_length >= LONG_LIST;

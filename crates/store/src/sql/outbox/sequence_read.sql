@@ -4,14 +4,15 @@
 -- Locks: none. The order needs one snapshot, which a locking read does not have in MySQL.
 -- Index: the order index with `horizon`, and otherwise the pending index; never a sort.
 -- Guards: `has_stray_claims` comes from the same snapshot, so an earlier row cannot hide by going from SENDING to NEW.
---   COALESCE keeps the lists away from the index.
+--   Its ORDER BY keeps the planner on the pending index. COALESCE keeps the lists away from the index.
 SELECT
 -- ? !horizon: @index_hint(due, "idx_pending")
     @integer(due."sequence") AS position,
     @integer(@checksum) AS checksum,
     @may_be_locked AS may_be_locked,
-    EXISTS (SELECT 1 FROM "outbox_event" AS claimed
-        WHERE claimed."status" = 'SENDING' AND NOT COALESCE(@token IN (:tokens), FALSE)) AS has_stray_claims,
+    (SELECT @index_hint(claimed, "idx_pending") 1 FROM "outbox_event" AS claimed
+        WHERE claimed."status" = 'SENDING' AND NOT COALESCE(@token IN (:tokens), FALSE)
+        ORDER BY claimed."available_at" LIMIT 1) IS NOT NULL AS has_stray_claims,
     @claim_columns
 FROM "outbox_event" AS due
 -- ? horizon: @use_order_index
