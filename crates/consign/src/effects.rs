@@ -26,7 +26,7 @@ use consign_store::effect::InDoubtTable;
 use consign_store::effect::internal::{FirstPush, FirstPushes};
 use consign_store::internal::PushCutoff;
 use consign_store::{Backend, Outbox};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, OptionFuture, join};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -157,9 +157,12 @@ impl Destination for Effects {
         // Each of the next three waits gets only a fraction of the call's time limit.
         //
         // The read that `prefetch` started has usually finished. If it hangs, the push commits its in-doubt record
-        // like any other call.
-        let first_push =
-            timeout(options.limits.deadline / 4, self.first_pushes.take(&event)).await.ok().flatten();
+        // like any other call. The cut-off is read meanwhile.
+        let wait = options.limits.deadline / 4;
+        let cutoff = OptionFuture::from(self.cutoff.as_ref().map(|cutoff| cutoff.prefetch(&event)));
+        let (first_push, _) =
+            join(timeout(wait, self.first_pushes.take(&event)), timeout(wait, cutoff)).await;
+        let first_push = first_push.ok().flatten();
         if let Some(cutoff) = &self.cutoff
             && let Err(not_sent) = check_cutoff(cutoff, &event, options.limits.deadline / 3).await
         {

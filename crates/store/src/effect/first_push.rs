@@ -21,16 +21,17 @@ use consign_core::outcome::Outcome;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use futures_util::future::join;
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::{OnceCell, Semaphore, oneshot};
 use tokio::time::timeout;
 
 use super::InDoubtTable;
 use super::before_call::StartingCall;
-use super::tables::CallTables;
+use super::tables::{CallTables, StoredCalls};
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
+use crate::sql::FIRST_PUSH_CHECK;
 
 /// Maximum number of reads that run ahead of their pushes. Any further read starts when a push needs it.
 const READS_AHEAD_MAX: usize = 2;
@@ -124,17 +125,27 @@ impl FirstPushes {
 impl ClaimRead {
     /// Returns no ids if the read fails. Each push then commits its record first, and reports any error.
     async fn unrecorded(&self, outbox: &Outbox) -> &HashSet<EventId> {
-        self.unrecorded.get_or_init(|| self.run(outbox).map(Result::unwrap_or_default).boxed()).await
+        self.unrecorded.get_or_init(|| self.run(outbox).map(Option::unwrap_or_default).boxed()).await
     }
 
-    async fn run(&self, outbox: &Outbox) -> Result<HashSet<EventId>, StoreError> {
-        let prepared = outbox.prepared().await?;
+    /// Returns as soon as the ids are known, so that no push waits for the COMMIT of the read.
+    async fn run(&self, outbox: &Outbox) -> Option<HashSet<EventId>> {
+        let prepared = outbox.prepared().await.ok()?;
         let ids = Arc::clone(&self.ids);
         let may_share_ids = self.may_share_ids;
-        let reading = outbox.store().read(move |session| {
-            async move { find_unrecorded(session, &prepared, &ids, may_share_ids).await }.boxed()
+        let store = outbox.store().clone();
+        let (to_pushes, unrecorded) = oneshot::channel();
+        tokio::spawn(async move {
+            let reading = store.read(move |session| {
+                async move {
+                    let _ = to_pushes.send(find_unrecorded(session, &prepared, &ids, may_share_ids).await?);
+                    Ok(())
+                }
+                .boxed()
+            });
+            reading.await
         });
-        reading.await
+        unrecorded.await.ok()
     }
 }
 
@@ -145,12 +156,23 @@ async fn find_unrecorded(
     may_share_ids: bool,
 ) -> Result<HashSet<EventId>, UnitError> {
     let tables = CallTables::of(session, prepared).await?;
-    // If another outbox recorded the id after an unrecorded push, the retry of that push would get a new key.
-    if !tables.migrated || (may_share_ids && tables.has_other_outboxes(session).await?) {
+    if !tables.migrated {
         return Ok(HashSet::new());
     }
+
+    // A long list is split, and each part returns one row.
     let texts: Vec<&str> = ids.iter().map(EventId::as_str).collect();
-    let known = tables.read(session, &texts, false).await?;
+    let mut has_records = false;
+    for row in tables.query(session, FIRST_PUSH_CHECK).list("ids", &texts).fetch_all(session).await? {
+        let outboxes: [Option<String>; 2] = [row.get("first_outbox")?, row.get("last_outbox")?];
+        // If another outbox recorded the id after an unrecorded push, the retry of that push would get a new key.
+        if may_share_ids && outboxes.into_iter().flatten().any(|name| name != tables.outbox) {
+            return Ok(HashSet::new());
+        }
+        has_records |= row.get::<bool>("has_records")?;
+    }
+
+    let known = if has_records { tables.read(session, &texts, false).await? } else { StoredCalls::default() };
     Ok(ids.iter().filter(|id| !known.contains(id.as_str())).cloned().collect())
 }
 

@@ -22,7 +22,7 @@ use crate::outbox::prepared::Prepared;
 use crate::sql::{
     CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT, EXTEND_CONSIGN_EFFECT, File, IN_DOUBT_DELETE,
     IN_DOUBT_NEW_KEY, IN_DOUBT_SELECT, IN_DOUBT_SHARE_IDS, RESTORE_CONSIGN_EFFECT, RESULT_DELETE,
-    RESULT_OUTBOXES, RESULT_SELECT,
+    RESULT_SELECT,
 };
 use crate::statement::flag::Flag;
 use crate::table::introspection::catalog::own_columns;
@@ -210,13 +210,6 @@ impl<'p> CallTables<'p> {
             }
         }
         Ok(known)
-    }
-
-    /// Returns whether another outbox has any result, whatever its event id.
-    pub(super) async fn has_other_outboxes(self, session: &mut Session<'_>) -> Result<bool, sqlx::Error> {
-        let row = self.query(session, RESULT_OUTBOXES).fetch_one(session).await?;
-        let names: [Option<String>; 2] = [row.get("first_outbox")?, row.get("last_outbox")?];
-        Ok(names.into_iter().flatten().any(|name| name != self.outbox))
     }
 
     /// Files a row under this outbox's records or under the other outboxes'.

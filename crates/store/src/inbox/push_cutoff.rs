@@ -20,7 +20,7 @@ use crate::driver::session::query;
 use crate::inbox::cutoff::{TRUSTED_FOR, release_time};
 use crate::operators::clock::database_time;
 use crate::outbox::relay::settling::count;
-use crate::sql::{CUTOFF_SELECT, PUSH_RELEASE_RECORD, PUSH_RELEASE_SELECT};
+use crate::sql::{CUTOFF_POLL, PUSH_RELEASE_RECORD, PUSH_RELEASE_SELECT};
 use crate::statement::rendered::Sql;
 
 /// How long to remember a shard's time, or that the table of cut-offs cannot be read.
@@ -71,6 +71,11 @@ impl PushCutoff {
         Ok(self.home.list(select, |_| Ok(())).await?.is_empty())
     }
 
+    /// Reads the cut-off if its cache has expired, so that [`Self::holds`] need not wait. That call reports any error.
+    pub async fn prefetch(&self, event: &Event) {
+        let _ = self.cutoff_after(event).await;
+    }
+
     /// Lets the event pass the current cut-off, and any later one up to the time of this release. The release is
     /// stored, so that it also covers the push's retries.
     pub async fn release(&self, event: &Event) -> Result<(), StoreError> {
@@ -108,10 +113,9 @@ impl PushCutoff {
         }
 
         let began = Instant::now();
-        let select = query(&Sql::own(self.home.dialect(), CUTOFF_SELECT)).set("consumer", &self.marker_name);
-        let reading = match self.home.list(select, |row| row.get::<Option<i64>>(0)).await {
-            Ok(mut rows) => CachedResult {
-                value: rows.pop().flatten().map(|micros| Duration::from_micros(count(micros))),
+        let reading = match self.poll_cutoff().await {
+            Ok(value) => CachedResult {
+                value,
                 // A purge waits longer than this between recording its cut-off and deleting markers.
                 expires: began + TRUSTED_FOR,
             },
@@ -130,6 +134,23 @@ impl PushCutoff {
             Err(error) => return Err(error),
         };
         Ok(cached.insert(reading).value)
+    }
+
+    async fn poll_cutoff(&self) -> Result<Option<Duration>, StoreError> {
+        let marker_name = self.marker_name.clone();
+        let polling = self.home.transact(Purpose::Autocommit, move |session| {
+            async move {
+                for row in query(&session.own(CUTOFF_POLL)).fetch_all(session).await? {
+                    if row.get::<String>("consumer")? == marker_name {
+                        let micros: Option<i64> = row.get("cutoff_micros")?;
+                        return Ok(micros.map(|micros| Duration::from_micros(count(micros))));
+                    }
+                }
+                Ok(None)
+            }
+            .boxed()
+        });
+        polling.await
     }
 
     async fn read_shard_time(&self, shard: &Database) -> Result<Duration, StoreError> {
