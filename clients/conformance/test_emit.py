@@ -1,9 +1,10 @@
 """`emit`, and the test helpers."""
 
 import json
+import time
 from datetime import timedelta
 from typing import Any
-from uuid import UUID, uuid4
+from uuid import RFC_4122, UUID, uuid4
 
 import pytest
 
@@ -43,12 +44,22 @@ def test_event_commits_with_the_change(service: Service) -> None:
 
     event_id = emit(service, order)["id"]
 
-    assert UUID(event_id).version == 4
     unset = dict.fromkeys(["aggregate_type", "aggregate_id", "aggregate_version", "headers"])
     assert events(service, order["id"]) == [
         {"event_id": event_id, "status": "NEW", "payload": PAYLOAD, **unset}
     ]
     assert service.stored(order)[0] == 1
+
+
+def test_default_id_is_a_version_7_uuid_with_the_current_time(service: Service) -> None:
+    before = time.time_ns() // 1_000_000
+    texts = [emit(service, Order())["id"] for _ in range(2)]
+    after = time.time_ns() // 1_000_000
+
+    first, second = ids = [UUID(text) for text in texts]
+    assert [(str(one), one.variant, one.version) for one in ids] == [(text, RFC_4122, 7) for text in texts]
+    assert before <= first.int >> 80 <= second.int >> 80 <= after
+    assert first.node != second.node, "the rest is random"
 
 
 def test_event_rolls_back_with_the_change(service: Service) -> None:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,7 +35,7 @@ type Event struct {
 	// AggregateType has up to 64 characters.
 	AggregateType    string
 	AggregateVersion *int64
-	// ID has up to 64 characters. The default is a random UUID.
+	// ID has up to 64 characters. The default is a version 7 UUID, which is ordered by time.
 	ID string
 	// Headers become message headers. Their JSON has up to 8 KiB.
 	Headers map[string]string
@@ -182,9 +183,12 @@ func nullIfEmpty(text string) any {
 	return text
 }
 
+// newUUID returns a version 7 UUID (RFC 9562, section 5.7). Its time order keeps the writes to the outbox's primary key
+// on few pages.
 func newUUID() string {
 	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
+	binary.BigEndian.PutUint64(b[:], uint64(time.Now().UnixMilli())<<16)
+	_, _ = rand.Read(b[6:]) // never fails
+	b[6], b[8] = b[6]&0x0f|0x70, b[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

@@ -1,4 +1,5 @@
 // Turns an event into the INSERT for the outbox.
+import { randomUUID } from "node:crypto";
 import { createRequire } from "node:module";
 import type * as OpenTelemetry from "@opentelemetry/api";
 import type { Dialect, Value } from "./driver.js";
@@ -26,7 +27,7 @@ export interface OutboxEvent {
   aggregateId?: string | number | bigint | null;
   aggregateType?: string | null;
   aggregateVersion?: number | bigint | null;
-  /** Default: a random UUID. */
+  /** Default: a version 7 UUID, which is ordered by time. */
   id?: string;
   /** Message headers. The active OpenTelemetry span is added, unless you pass `traceparent`. */
   headers?: Readonly<Record<string, string>>;
@@ -64,6 +65,16 @@ export function eventInsert(id: string, event: OutboxEvent, dialect: Dialect): [
 }
 
 /** MySQL without strict mode would truncate a longer value. */
+/**
+ * Returns a version 7 UUID (RFC 9562, section 5.7). Its time order keeps the writes to the outbox's primary
+ * key on few pages.
+ */
+export function newEventId(): string {
+  const time = Date.now().toString(16).padStart(12, "0");
+  // After its version, a random UUID has the same layout.
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;
+}
+
 function text(name: string, value: Value | undefined, limit: number): string | null {
   if (value === undefined || value === null) return null;
   const characters = [...String(value)].length;

@@ -1,6 +1,5 @@
-import { randomUUID } from "node:crypto";
 import type { Driver, Isolation, Value } from "./driver.js";
-import { eventInsert, type OutboxEvent } from "./event.js";
+import { eventInsert, newEventId, type OutboxEvent } from "./event.js";
 import { looksSerialized } from "./json.js";
 import { unsupportedDatabase } from "./libraries.js";
 import { type Begin, Scope, type Work } from "./scope.js";
@@ -99,7 +98,7 @@ export class Store<Tx> {
 
   /** Writes an event in the transaction `tx`, and returns the event's id. */
   async emit(tx: Tx, event: OutboxEvent): Promise<string> {
-    const id = event.id ?? randomUUID();
+    const id = event.id ?? newEventId();
     const [sql, values] = eventInsert(id, event, this.driver.dialect);
     if (!(await this.driver.isInTransaction(tx))) {
       throw new Error("call emit() with the open transaction of the business change");

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from datetime import date, time
 from decimal import Decimal
 from enum import Enum
+from time import time_ns
 from typing import NoReturn, TypedDict
 from uuid import UUID, uuid4
 
@@ -62,7 +63,7 @@ class EventOptions(TypedDict, total=False):
     """How long the event waits before it is published, by the database's clock. A number counts seconds.
     With a negative delay, the event is due at once."""
     event_id: str
-    """Default: a random UUID."""
+    """Default: a version 7 UUID, which is ordered by time."""
     headers: Mapping[str, str]
     """Message headers. The current OpenTelemetry span is added, unless you pass `traceparent`."""
     routing_key: str
@@ -133,10 +134,16 @@ def insert_event(
     return str(row["event_id"])
 
 
+def _new_event_id() -> UUID:
+    """A version 7 UUID (RFC 9562, section 5.7). Its time order keeps primary key writes on few pages."""
+    # After its version, a random UUID has the same layout.
+    return UUID(f"{time_ns() // 1_000_000:012x}7{uuid4().hex[13:]}")
+
+
 def _build_row(event_type: str, payload: object, options: EventOptions) -> dict[str, object]:
     if unknown := options.keys() - EventOptions.__optional_keys__:
         raise TypeError(f"emit() got an unexpected keyword argument {min(unknown)!r}")
-    given = {"event_id": uuid4(), "event_type": event_type} | {
+    given = {"event_id": _new_event_id(), "event_type": event_type} | {
         k: v for k, v in options.items() if v is not None
     }
     row: dict[str, object] = {}

@@ -22,9 +22,9 @@ public record Event(String id, String type, Object payload, String aggregateType
         headers = Map.copyOf(headers);
     }
 
-    /** Returns an event whose id is a random UUID. */
+    /** Returns an event whose id is a version 7 UUID, which is ordered by time. */
     public static Event of(String type, Object payload) {
-        return new Event(UUID.randomUUID().toString(), type, payload, null, null, null, Map.of());
+        return new Event(newId(), type, payload, null, null, null, Map.of());
     }
 
     public Event withId(String id) {
@@ -44,6 +44,13 @@ public record Event(String id, String type, Object payload, String aggregateType
         var extended = new HashMap<>(headers);
         extended.put(name, value);
         return new Event(id, type, payload, aggregateType, aggregateId, aggregateVersion, extended);
+    }
+
+    // RFC 9562, section 5.7. The time order keeps the writes to the outbox's primary key on few pages.
+    private static String newId() {
+        UUID random = UUID.randomUUID();
+        long high = System.currentTimeMillis() << 16 | 0x7000 | random.getMostSignificantBits() & 0xfff;
+        return new UUID(high, random.getLeastSignificantBits()).toString();
     }
 
     // MySQL without strict mode would truncate a longer value.
