@@ -316,8 +316,9 @@ sections! {
         pub publish_deadline_seconds: u64 = RelaySettings::default().publish.deadline.as_secs(),
         /// The lease time that must remain after the publish deadline, for recording the result.
         pub margin_seconds: u64 = RelaySettings::default().publish.margin.as_secs(),
-        /// The shortest delay after a claim that found less than a full batch.
-        pub poll_min_milliseconds: u64 = milliseconds(RelaySettings::default().poll_min),
+        /// The shortest delay after a claim that found less than a full batch. Default: 25, or
+        /// `poll_max_milliseconds` if that is shorter.
+        pub poll_min_milliseconds: Option<u64>,
         /// The longest delay between [polls](../operations/performance.md#polling) while the outbox is idle.
         /// Default: 90, or `poll_min_milliseconds` if that is longer. Unless you set it, ten or more outboxes
         /// are [polled together](../operations/scale-out.md#idle-outboxes).

@@ -185,6 +185,20 @@ fn the_forms_of_comparisons_and_statements_are_all_read() {
 }
 
 #[test]
+fn the_default_of_each_poll_interval_yields_to_the_other_key() {
+    let intervals = |keys: &str| {
+        let text = format!("[store]\nurl = 'sqlite:shop.db'\n[relay]\n{keys}");
+        let settings = read(&text).unwrap().relay.settings;
+        [settings.poll_min, settings.poll_max].map(|interval| interval.as_millis())
+    };
+
+    assert_eq!(intervals(""), [25, 90]);
+    assert_eq!(intervals("poll_max_milliseconds = 10"), [10, 10]);
+    assert_eq!(intervals("poll_max_milliseconds = 1000"), [25, 1000]);
+    assert_eq!(intervals("poll_min_milliseconds = 200"), [200, 200]);
+}
+
+#[test]
 fn the_default_batch_is_capped_at_the_prefetch() {
     let batch = |keys: &str| {
         let text = changed("queue = \"points-award\"\n", &format!("queue = \"points-award\"\n{keys}\n"));

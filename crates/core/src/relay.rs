@@ -203,7 +203,7 @@ impl<D: RandomSource> Relay<D> {
     pub fn new(settings: RelaySettings, routes: RouteTable, draw: D, now: Monotonic) -> Self {
         let state_of = |name| DestinationState::new(now, Policy::new(now, routes.limits(name)));
         let destinations = routes.destinations().iter().map(|name| (name.clone(), state_of(name))).collect();
-        let poll = settings.poll_min;
+        let poll = settings.shortest_poll();
         let chains = Chains::new(settings.order);
 
         let mut relay = Self {

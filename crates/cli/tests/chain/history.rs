@@ -1,4 +1,5 @@
-//! With the configs of `init`, recurring work does not read the sent events, the markers or the results of pushes.
+//! With the configs of `init`, recurring work does not read the sent events, the markers or the results of pushes,
+//! and rolls nothing back.
 //!
 //! The tests count rows with the server's own statistics. MariaDB's are off by default, and SQLite has none, so the
 //! store's `source_table/sent_rows.rs` checks their query plans.
@@ -125,6 +126,23 @@ async fn an_idle_poll_ignores_the_history_although_the_statistics_show_only_pend
         shop.rows_read().await - before < i64::from(HISTORY / 10)
     };
     deployment.eventually(2 * WAIT_LIMIT, "twenty polls read less than the history", polls_are_cheap).await;
+}
+
+/// Common alerts fire if 2 % of the transactions are rolled back.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn healthy_work_rolls_no_transaction_back() {
+    const ROLLBACKS: &str = "SELECT xact_rollback FROM pg_stat_database WHERE datname = current_database()";
+    for path in [Path::NewTable, Path::Pushes] {
+        let shop = Shop::init(Database::Postgres, path).await;
+        shop.until_sessions_have_reported().await;
+        let before = shop.deployment.number(ROLLBACKS).await;
+
+        shop.deliver_and_verify().await;
+
+        shop.until_sessions_have_reported().await;
+        assert_eq!(shop.deployment.number(ROLLBACKS).await - before, 0, "{path:?}");
+    }
 }
 
 impl Shop {

@@ -50,9 +50,12 @@ pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) 
     let sweep_every = raw.sweep_seconds.unwrap_or(defaults.sweep_every.as_secs());
     let sweep_delay = raw.sweep_delay_seconds.unwrap_or(defaults.sweep_delay.as_secs());
     let held_rows = raw.held_rows.unwrap_or(defaults.held_rows as u64);
-    let idle_poll = milliseconds(defaults.poll_max);
-    // The default rises with `poll_min_milliseconds`, so that a config need not set both.
-    let poll_max = raw.poll_max_milliseconds.unwrap_or(raw.poll_min_milliseconds.clamp(idle_poll, POLL_MAX));
+    // Each default yields to the other key, so that a config need not set both.
+    let [busy_poll, idle_poll] = [defaults.poll_min, defaults.poll_max].map(milliseconds);
+    let poll_min = raw
+        .poll_min_milliseconds
+        .unwrap_or(raw.poll_max_milliseconds.unwrap_or(idle_poll).clamp(1, busy_poll));
+    let poll_max = raw.poll_max_milliseconds.unwrap_or(poll_min.clamp(idle_poll, POLL_MAX));
 
     let settings = RelaySettings {
         batch_rows: checker.within("relay.batch_rows", raw.batch_rows, 1..=10_000),
@@ -70,11 +73,7 @@ pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) 
             ),
             margin: checker.seconds("relay.margin_seconds", raw.margin_seconds, 1..=DAY),
         },
-        poll_min: checker.milliseconds(
-            "relay.poll_min_milliseconds",
-            raw.poll_min_milliseconds,
-            1..=POLL_MAX,
-        ),
+        poll_min: checker.milliseconds("relay.poll_min_milliseconds", poll_min, 1..=POLL_MAX),
         poll_max: checker.milliseconds("relay.poll_max_milliseconds", poll_max, 1..=POLL_MAX),
         settle_linger: checker.milliseconds(
             "relay.settle_linger_milliseconds",

@@ -7,6 +7,9 @@ use crate::retry::RetryPolicy;
 
 use super::path::sizing::{AUTOMATIC_BATCH_ROWS, AUTOMATIC_HELD_ROWS, Sizes};
 
+/// Shorter intervals gain little latency under a steady load, and cost the database much more.
+const DEFAULT_POLL_MIN: Duration = Duration::from_millis(25);
+
 /// The settings of one relay. Each has a key in the config file.
 #[derive(Clone, Debug)]
 pub struct RelaySettings {
@@ -31,7 +34,8 @@ pub struct RelaySettings {
     pub publish: PublishLimits,
     /// Poll interval after a claim that found less than a full batch.
     pub poll_min: Duration,
-    /// Maximum poll interval while the outbox is idle. A longer `poll_min` overrides it.
+    /// Maximum poll interval while the outbox is idle. A longer `poll_min` overrides it, unless that
+    /// has its default value.
     pub poll_max: Duration,
     /// Minimum interval between writes of successful results, unless a delivery depends on them.
     pub settle_linger: Duration,
@@ -84,9 +88,9 @@ impl Default for RelaySettings {
             held_bytes: 16 << 20,
             lease: Duration::from_secs(30),
             publish: PublishLimits { deadline: Duration::from_secs(15), margin: Duration::from_secs(5) },
-            poll_min: Duration::from_millis(5),
+            poll_min: DEFAULT_POLL_MIN,
             poll_max: Duration::from_millis(90),
-            settle_linger: Duration::from_millis(50),
+            settle_linger: Duration::from_millis(250),
             sweep_every: Duration::from_secs(2),
             sweep_rows: 500,
             sweep_delay: Duration::from_secs(10),
@@ -109,7 +113,12 @@ impl RelaySettings {
     }
 
     pub(crate) fn bounded_poll(&self, interval: Duration) -> Duration {
-        interval.min(self.poll_max).max(self.poll_min)
+        interval.min(self.poll_max).max(self.shortest_poll())
+    }
+
+    /// Returns `poll_min`, except that its default yields to a shorter `poll_max`.
+    pub(crate) fn shortest_poll(&self) -> Duration {
+        if self.poll_min == DEFAULT_POLL_MIN { self.poll_min.min(self.poll_max) } else { self.poll_min }
     }
 
     /// Returns the defaults for ordered mode. Swept rows are due at once, because later events wait for them,

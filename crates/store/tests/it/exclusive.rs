@@ -30,6 +30,7 @@ on_every_server!(
     later_rows_wait_for_a_locked_row,
     later_rows_wait_for_a_claim_of_another_relay,
 );
+on!(postgres: the_plan_of_a_read_of_an_empty_table_still_suits_it_when_it_has_grown);
 
 const HOUR: Duration = Duration::from_hours(1);
 
@@ -314,6 +315,39 @@ async fn the_order_index_gives_due_rows_of_any_size_by_sequence_without_a_write(
         assert_eq!(leader.settle(&all_sent(claims)).await.unwrap(), [Applied; 4]);
         assert_eq!(rows(&site).await, after);
     }
+}
+
+/// The leader's read keeps its plan until the next ANALYZE, and almost any index suits an empty table.
+async fn the_plan_of_a_read_of_an_empty_table_still_suits_it_when_it_has_grown(place: Place) {
+    const SCHEDULED: i64 = 20_000;
+    const SESSIONS: &str = "SELECT COUNT(*) FROM pg_stat_activity
+        WHERE datname = current_database() AND application_name = 'consign'";
+    const ROWS_READ: &str = "SELECT CAST(SUM(idx_tup_read) AS BIGINT) FROM pg_stat_user_indexes
+        WHERE relname = 'outbox_event'";
+    let site = site_with_order(place, "a").await;
+    site.run(
+        "ALTER TABLE outbox_event SET (autovacuum_enabled = off);
+         CREATE INDEX ON outbox_event (aggregate_id, status, sequence);
+         ANALYZE outbox_event",
+    )
+    .await;
+    let database = site.database().await;
+    let leader = outbox_on(database.clone()).exclusive("ada".into(), HOUR, 2);
+    assert_eq!(leader.settle(&all_sent(take_pages(&leader, 1).await)).await.unwrap(), [Applied]);
+
+    site.run(&format!(
+        "INSERT INTO outbox_event (event_id, event_type, payload, available_at)
+         SELECT n, 'T', '1', '2037-01-01' FROM generate_series(1, {SCHEDULED}) AS n"
+    ))
+    .await;
+    site.insert("b").await;
+    assert_eq!(names(&take_pages(&leader, 1).await), "b");
+
+    // A session reports its counters when it ends.
+    database.close().await;
+    site.until(HOUR / 60, SESSIONS, 0).await;
+    let rows_read = site.number(ROWS_READ).await;
+    assert!((1..SCHEDULED).contains(&rows_read), "{rows_read}");
 }
 
 async fn later_rows_wait_for_a_locked_row(place: Place) {

@@ -3,7 +3,13 @@
 use std::time::Duration;
 
 use consign_conformance::store::request::{claim, settle};
+use consign_conformance::waiting::eventually;
 use consign_core::settle::Settled;
+use consign_store::mapping::OutboxMapping;
+use consign_store::{Database, PayloadColumn, Schema, postgres};
+use consign_testkit::postgres::TestDatabase;
+use consign_testkit::servers::proxied;
+use consign_testkit::waiting::PATIENCE;
 
 use crate::site::{Place, Site, outbox_on};
 
@@ -11,6 +17,33 @@ on!(mysql, postgres:
     reading_the_layout_of_an_outbox_takes_few_round_trips,
     postponing_events_with_different_delays_takes_few_round_trips,
 );
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn an_idle_poll_takes_one_round_trip_and_finds_events_in_the_configured_schema() {
+    let scratch = TestDatabase::new().await;
+    let (proxy, url) = proxied(&scratch.url()).await;
+    let mut options = crate::postgres::server::options(url);
+    options.schema = Some("Shop, public".into());
+    options.time_zone = Some("+08:00".into());
+    let database = postgres::Database::open(&options).unwrap();
+    database.create().await.unwrap();
+    let schema = Schema::new(Database::from(database.clone()));
+    schema.with_outbox(OutboxMapping::default(), PayloadColumn::Json).apply().await.unwrap();
+    let outbox = outbox_on(database);
+
+    // A slow poll makes the next ones wait, and the pool sometimes adds a ping.
+    let polls_once = || async {
+        let before = proxy.round_trips();
+        claim(&outbox, 1).await.claims.is_empty() && proxy.round_trips() - before == 1
+    };
+    eventually(PATIENCE, polls_once).await;
+
+    scratch
+        .run(r#"INSERT INTO "Shop".outbox_event (event_id, event_type, payload) VALUES ('e', 'T', '{}')"#)
+        .await;
+    assert_eq!(claim(&outbox, 1).await.claims.len(), 1);
+}
 
 async fn reading_the_layout_of_an_outbox_takes_few_round_trips(place: Place) {
     let site = Site::migrated(place).await;

@@ -121,8 +121,11 @@ impl<D: RandomSource> Relay<D> {
         self.totals.claimed += rows as u64;
         // Postponed rows count as progress, because they uncover the rows behind them.
         let progress = rows + claimed.deferred;
-        self.poll =
-            if progress == 0 { self.settings.bounded_poll(self.poll * 2) } else { self.settings.poll_min };
+        self.poll = if progress == 0 {
+            self.settings.bounded_poll(self.poll * 2)
+        } else {
+            self.settings.shortest_poll()
+        };
         // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
         self.claim_due = if claimed.more && progress > 0 { now } else { now.plus(self.poll) };
 
@@ -216,7 +219,7 @@ impl<D: RandomSource> Relay<D> {
 
     /// Claims at once, unless the database is failing. A missed wake-up only adds latency.
     pub(crate) fn wake(&mut self, now: Monotonic) {
-        self.poll = self.settings.poll_min;
+        self.poll = self.settings.shortest_poll();
         if !self.claim_backoff.is_failing() {
             self.claim_due = now;
         }

@@ -93,7 +93,7 @@ fn a_claim_that_only_put_rows_off_is_followed_by_the_next_at_once() {
 }
 
 #[test]
-fn idle_polling_slows_down_from_5_milliseconds_to_90() {
+fn idle_polling_slows_down_from_25_milliseconds_to_90() {
     let mut harness = Harness::with_defaults();
     let mut pauses = Vec::new();
 
@@ -103,7 +103,7 @@ fn idle_polling_slows_down_from_5_milliseconds_to_90() {
         harness.claimed([]);
     }
 
-    assert!(pauses[0] <= millis(10), "{pauses:?}");
+    assert_eq!(pauses[0], millis(50));
     assert!(pauses.is_sorted(), "{pauses:?}");
     assert_eq!(*pauses.last().unwrap(), millis(90));
 }
@@ -118,12 +118,23 @@ fn a_minimum_poll_interval_above_the_default_maximum_applies() {
 }
 
 #[test]
+fn a_maximum_poll_interval_below_the_default_minimum_applies() {
+    let mut harness =
+        Harness::new(RelaySettings { poll_max: millis(10), ..RelaySettings::default() }, &["a"]);
+
+    harness.claimed([row("e", "a")]);
+    assert_eq!(harness.wait_for_claim(), millis(10));
+    harness.claimed([]);
+    assert_eq!(harness.wait_for_claim(), millis(10));
+}
+
+#[test]
 fn a_row_makes_polling_quick_again() {
     let mut harness = idle();
 
     harness.claimed([row("e", "a")]);
 
-    assert_eq!(harness.wait_for_claim(), millis(5));
+    assert_eq!(harness.wait_for_claim(), millis(25));
 }
 
 #[test]
@@ -136,7 +147,7 @@ fn a_wake_up_claims_at_once_and_makes_polling_quick_again() {
 
     assert_eq!(harness.claims.len(), 1);
     harness.claimed([]);
-    assert_eq!(harness.wait_for_claim(), millis(10));
+    assert_eq!(harness.wait_for_claim(), millis(50));
 }
 
 fn idle() -> Harness {

@@ -52,7 +52,7 @@ fn a_success_soon_after_a_settle_lingers_unless_something_waits_for_it() {
     type Then = fn(&mut Harness);
     let usual = RelaySettings::default;
     let cases: [(&str, RelaySettings, Then, u64); 9] = [
-        ("nothing waits", usual(), |_| {}, 50),
+        ("nothing waits", usual(), |_| {}, 250),
         ("no linger", RelaySettings { settle_linger: millis(0), ..usual() }, |_| {}, 0),
         ("ordered", RelaySettings::ordered(DeadHead::Block), |_| {}, 0),
         ("shutdown", usual(), |harness| harness.feed(Input::Drain), 0),
