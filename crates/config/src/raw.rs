@@ -323,7 +323,7 @@ sections! {
         /// Default: 90, or `poll_min_milliseconds` if that is longer. Unless you set it, ten or more outboxes
         /// are [polled together](../operations/scale-out.md#idle-outboxes).
         pub poll_max_milliseconds: Option<u64>,
-        /// How long the relay [collects successes](../operations/performance.md#batch-sizes) after it has
+        /// How long the relay [collects successes](../operations/performance.md#polling) after it has
         /// recorded a batch of results, 0 to 1000. A result on which a delivery depends waits at most 5 ms.
         pub settle_linger_milliseconds: u64 = milliseconds(RelaySettings::default().settle_linger),
         /// The interval between sweeps, which recover rows whose lease has expired. Default: 2 (1 in ordered
