@@ -95,7 +95,8 @@ usage: cargo xtask <command>
 
   compare [--binary FILE] [--baseline FILE] [--only NAME[/NAME...]]... [--no-debezium] [--no-postponed]
           [--rounds N] [--backlog-seconds N | --events N] [--steady-seconds N] [--debezium-poll-ms N]
-          [--keys 100|10000] [--limit-seconds N] [--no-poller] [--skip CONTENDER[,CONTENDER...]] [--json]
+          [--keys 100|10000] [--limit-seconds N] [--no-poller] [--skip CONTENDER[,CONTENDER...]]
+          [--random-ids] [--json]
         run Debezium and consign (FILE, or a dist build) in turn; print rates, CPU time, latency and memory
         NAME, as in `--only mysql/kafka --only backlog`; those in brackets run only if they are named:
           mysql postgres, rabbitmq kafka (rocketmq), backlog bulk steady (large growth delay),
@@ -105,10 +106,11 @@ usage: cargo xtask <command>
         (1-300, default 10). --no-poller omits that comparison, and --skip omits single rows of the results
         rocketmq limits the run to the two source modes, and has a poller on the classic Java client
         --baseline adds an older consign to each round; --no-postponed skips the wait for an empty table
+        event ids are UUIDv7, as in the client packages; --random-ids makes them random UUIDs
         defaults: 5 rounds (1-100), backlogs that last 5 s (1-60) unless --events sets a size (10000-1000000),
         3 s of steady load (1-600), and Debezium's poll.interval.ms at 10 under steady load (1-1000)
   compare --only push[/NAME...] [--binary FILE] [--baseline FILE] [--rounds N] [--events N] [--limit-seconds N]
-          [--skip CONTENDER[,CONTENDER...]] [--json]
+          [--skip CONTENDER[,CONTENDER...]] [--random-ids] [--json]
         push from PostgreSQL to an HTTP handler with River and consign, with 8 and 100 requests at once
         NAME: backlog growth, new_table new_ordered; growth runs only the first selected mode, with 100 requests
         defaults: a backlog of 30000 events for at most 3 s; growth drains 10000 events and ten times as many

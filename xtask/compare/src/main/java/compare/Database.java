@@ -23,11 +23,13 @@ final class Database implements AutoCloseable {
     final Kind kind;
     final Servers.Server server;
     final String name;
+    final EventIds ids;
     private final Connection connection;
 
-    Database(Kind kind, Servers servers, String name) throws SQLException {
+    Database(Kind kind, Servers servers, String name, EventIds ids) throws SQLException {
         this.kind = kind;
         this.name = name;
+        this.ids = ids;
         server = servers.get(Options.name(kind));
         try (Connection admin = connect(choose("mysql", "postgres"));
                 Statement statement = admin.createStatement()) {

@@ -5,12 +5,11 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.UUID;
 import java.util.concurrent.FutureTask;
 import java.util.function.IntFunction;
 import java.util.function.UnaryOperator;
 
-/** Writes backlogs inside the database. An event has a random UUID, and a JSON payload that holds its number. */
+/** Writes backlogs inside the database. An event has a UUID, and a JSON payload that holds its number. */
 final class Events {
     static final int PAYLOAD_BYTES = 255;
     static final int LARGE_PAYLOAD_BYTES = 10_000;
@@ -72,11 +71,8 @@ final class Events {
     /** Returns the values for {@link Contender#insert}. Both arguments are SQL expressions. */
     private static String values(Database database, String number, String after) {
         String payload = payloadExpression(number, after);
-        return "%s, 'order', CONCAT(%s), 'OrderPaid', CAST(%s AS JSON)".formatted(randomId(database), number, payload);
-    }
-
-    static String randomId(Database database) {
-        return database.choose("BIN_TO_UUID(RANDOM_BYTES(16))", "gen_random_uuid()");
+        return "%s, 'order', CONCAT(%s), 'OrderPaid', CAST(%s AS JSON)"
+                .formatted(database.ids.expression(database), number, payload);
     }
 
     /** Returns the SQL expression for a payload of the usual size. {@code number} is an SQL expression too. */
@@ -162,6 +158,6 @@ final class Events {
 
     static void insertProbe(Database database, Contender contender, int number) throws SQLException {
         database.execute(contender.insert()
-                + "VALUES ('%s', 'order', '0', 'OrderPaid', '%s')".formatted(UUID.randomUUID(), payload(number)));
+                + "VALUES ('%s', 'order', '0', 'OrderPaid', '%s')".formatted(database.ids.next(), payload(number)));
     }
 }

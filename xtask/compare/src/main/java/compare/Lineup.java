@@ -57,7 +57,7 @@ final class Lineup implements Closeable {
 
     Stage stage(Contender contender) throws Exception {
         if (!stages.containsKey(contender)) {
-            Database database = new Database(databaseKind, servers, Options.name(contender));
+            Database database = new Database(databaseKind, servers, Options.name(contender), options.ids());
             Events.createTables(database, contender);
             Broker destination = contender.isKeyed() ? keyedTopic() : broker;
             long brokerPid =

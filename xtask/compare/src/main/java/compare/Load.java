@@ -5,7 +5,6 @@ import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.UUID;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -21,6 +20,7 @@ final class Load {
     private static final int CONNECTIONS = 16;
 
     private final Contender contender;
+    private final EventIds ids;
     private final List<FutureTask<Void>> producers = new ArrayList<>();
     private final AtomicInteger started = new AtomicInteger();
     private final AtomicInteger committed = new AtomicInteger();
@@ -30,6 +30,7 @@ final class Load {
 
     Load(Database database, Contender contender, int transactionsMax) throws SQLException {
         this.contender = contender;
+        ids = database.ids;
         commitNanos = new AtomicLongArray(transactionsMax);
         for (int index = 0; index < CONNECTIONS; index++) {
             Connection connection = database.connect();
@@ -73,7 +74,7 @@ final class Load {
                     return;
                 }
                 LockSupport.parkNanos(startNanos + number * (1_000_000_000L / PER_SECOND) - System.nanoTime());
-                String id = UUID.randomUUID().toString();
+                String id = ids.next().toString();
                 order.setLong(1, number);
                 order.execute();
                 execute(event, id, String.valueOf(number), Events.payload(number));

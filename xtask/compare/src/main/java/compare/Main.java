@@ -16,8 +16,8 @@ import java.util.List;
  *       round-trip time.
  *   <li>{@link Relay} controls the process of a {@link Contender}. {@link DebeziumEngineMain} is the program
  *       in Debezium's process, and publishes through a {@link Sink}.
- *   <li>{@link Events} and {@link Load} write events, {@link Arrivals} checks that they arrive, and
- *       {@link Usage} reads the CPU time and memory of the processes.
+ *   <li>{@link Events} and {@link Load} write events with {@link EventIds}, {@link Arrivals} checks that they arrive,
+ *       and {@link Usage} reads the CPU time and memory of the processes.
  *   <li>{@link KeyedBacklog} measures consign and a poller on a {@link SourceTable} or a {@link NewTable}. The poller
  *       is the {@link PollerRelay} for Kafka, or {@link RocketMqPollerMain}. {@link KeyOrder} checks the order.
  *   <li>For pushes, consign and the {@link RiverRelay} send a keyed backlog to the {@link PushHandler}.

@@ -6,11 +6,11 @@ final class NewTable {
 
     private NewTable() {}
 
-    /** Like {@link SourceTable#insert}, with a random event id. */
+    /** Like {@link SourceTable#insert}, with an event id. */
     static String insert(Database database, String number, String key) {
         return """
                 INSERT INTO %s (sequence, event_id, aggregate_type, aggregate_id, event_type, payload)
                 SELECT %s + 1, %s, 'order', %s, 'OrderPaid', CAST(%s AS JSON)"""
-                .formatted(NAME, number, Events.randomId(database), key, Events.payloadExpression(number));
+                .formatted(NAME, number, database.ids.expression(database), key, Events.payloadExpression(number));
     }
 }

@@ -26,6 +26,7 @@ record Options(
         OptionalInt keys,
         int steadySeconds,
         int debeziumPollMillis,
+        EventIds ids,
         List<Database.Kind> databases,
         List<Broker.Kind> brokers,
         List<Workload> workloads,
@@ -76,6 +77,7 @@ record Options(
         OptionalInt keys = OptionalInt.empty();
         int steadySeconds = 3;
         int pollMillis = 10;
+        EventIds ids = EventIds.TIME_ORDERED;
         List<String> only = new ArrayList<>();
         List<String> skip = new ArrayList<>();
         for (Iterator<String> words = arguments.iterator(); words.hasNext(); ) {
@@ -88,6 +90,7 @@ record Options(
                 case "--no-debezium" -> debezium = false;
                 case "--no-poller" -> poller = false;
                 case "--no-postponed" -> postponed = false;
+                case "--random-ids" -> ids = EventIds.RANDOM;
                 case "--rounds" -> rounds = number(option, words, 1, 100);
                 case "--events" -> events = OptionalInt.of(number(option, words, 10_000, 1_000_000));
                 case "--backlog-seconds" -> backlogSeconds = number(option, words, 1, 60);
@@ -156,8 +159,8 @@ record Options(
             debezium = false;
         }
         Options options = new Options(json, wire, binary, baseline, debezium, poller, bulk, postponed, rounds, events,
-                backlogSeconds, limitSeconds, keys, steadySeconds, pollMillis, databases, brokers, workloads, modes,
-                skipped);
+                backlogSeconds, limitSeconds, keys, steadySeconds, pollMillis, ids, databases, brokers, workloads,
+                modes, skipped);
         if (!wire && brokers.stream().allMatch(broker -> options.workloads(broker).isEmpty())) {
             throw new IllegalArgumentException("these options leave no contender of consign; the mode `source_table` "
                     + "needs the workload backlog or growth, and `source_ordered` needs backlog");

@@ -76,7 +76,8 @@ final class Report {
                 .put("backlog_seconds", options.events().isPresent() ? null : (Integer) options.backlogSeconds())
                 .put("limit_seconds", options.limitSeconds())
                 .put("steady_seconds", options.steadySeconds())
-                .put("debezium_poll_ms", options.debeziumPollMillis());
+                .put("debezium_poll_ms", options.debeziumPollMillis())
+                .put("event_ids", Options.name(options.ids()));
         notes(options).forEach(document.putArray("notes")::add);
         return document;
     }
@@ -184,6 +185,8 @@ final class Report {
             notes.add("Delay: proxies add %d ms to each round trip. The reference uses them without the delay."
                     .formatted(Pair.DELAY_MILLIS));
         }
+        notes.add("Event ids are %s. Plain outbox tables and River's jobs have sequence numbers instead."
+                .formatted(options.ids() == EventIds.RANDOM ? "random UUIDs" : "UUIDv7"));
         System.getenv().forEach((name, value) -> {
             if (name.startsWith(ConsignRelay.TUNING)) {
                 notes.add("consign ran with " + name + "=" + value + ".");

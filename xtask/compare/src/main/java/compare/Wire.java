@@ -8,7 +8,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.UUID;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -125,7 +124,7 @@ final class Wire {
         String[] tables = WireRows.TABLES.stream().map(WireRows.Table::name).toArray(String[]::new);
         try (KafkaTopics topics = new KafkaTopics(servers.get("kafka").port(), WireRows.TOPICS)) {
             for (Database.Kind kind : options.databases()) {
-                try (Database database = new Database(kind, servers, "shop");
+                try (Database database = new Database(kind, servers, "shop", options.ids());
                         DebeziumRelay debezium = new DebeziumRelay(servers, Broker.Kind.KAFKA)) {
                     debezium.capture(database, tables);
                     WireRows.createTables(database);
@@ -184,7 +183,7 @@ final class Wire {
         String table = WireRows.TABLES.get(0).name();
         Wait.until("Debezium to start", 100, () -> {
             database.execute("INSERT INTO %s (id, aggregatetype, type, payload) VALUES ('%s', 'order', 'Probe', '{}')"
-                    .formatted(table, UUID.randomUUID()));
+                    .formatted(table, database.ids.next()));
             return debezium.process().isAlive() && topics.unread() > 0;
         });
         database.execute("DELETE FROM " + table);
