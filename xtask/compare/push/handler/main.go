@@ -16,8 +16,10 @@ import (
 const digits = 8
 
 type arrivals struct {
-	mutex   sync.Mutex
-	numbers []byte // one line for each request, in the order of arrival
+	mutex      sync.Mutex
+	numbers    []byte        // one line for each request, in the order of arrival
+	added      chan struct{} // wakes the follower
+	unfollowed chan struct{}
 }
 
 func (a *arrivals) record(response http.ResponseWriter, request *http.Request) {
@@ -30,6 +32,10 @@ func (a *arrivals) record(response http.ResponseWriter, request *http.Request) {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
 	a.numbers = append(append(a.numbers, payload[start:start+digits]...), '\n')
+	select {
+	case a.added <- struct{}{}:
+	default:
+	}
 	response.WriteHeader(http.StatusNoContent)
 }
 
@@ -49,15 +55,35 @@ func (a *arrivals) take(response http.ResponseWriter, _ *http.Request) {
 	a.numbers = a.numbers[:0]
 }
 
+// follow is like take, but also sends each further number at once, until unfollow is called.
+func (a *arrivals) follow(response http.ResponseWriter, request *http.Request) {
+	for {
+		a.take(response, request)
+		response.(http.Flusher).Flush()
+		select {
+		case <-a.added:
+		case <-a.unfollowed:
+			a.take(response, request)
+			return
+		}
+	}
+}
+
+func (a *arrivals) unfollow(http.ResponseWriter, *http.Request) {
+	a.unfollowed <- struct{}{}
+}
+
 func main() {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		log.Fatal(err)
 	}
-	var received arrivals
+	received := arrivals{added: make(chan struct{}, 1), unfollowed: make(chan struct{})}
 	http.HandleFunc("POST /events", received.record)
 	http.HandleFunc("GET /count", received.count)
 	http.HandleFunc("POST /take", received.take)
+	http.HandleFunc("POST /follow", received.follow)
+	http.HandleFunc("POST /unfollow", received.unfollow)
 	fmt.Printf("http://%s\n", listener.Addr())
 	log.Fatal(http.Serve(listener, nil))
 }
