@@ -12,13 +12,17 @@ import java.util.Map;
 /** Configures consign and controls its process. */
 final class ConsignRelay implements Relay {
     /** Variables with this prefix reach consign, so that its limits can be varied without a change here. */
-    static final String TUNING = "CONSIGN__RELAY__";
+    private static final String TUNING = "CONSIGN__RELAY__";
+    /** This variable reaches consign too. {@link Options} allows it only for the ordinary load on PostgreSQL. */
+    static final String SCHEMA_VARIABLE = "CONSIGN__STORE__SCHEMA";
+    /** Null unless the variable is set. */
+    static final String SCHEMA = System.getenv(SCHEMA_VARIABLE);
 
     /** Replaces the fixed port in the config of {@code consign init}, which may be in use. */
     private static final String DASHBOARD = "CONSIGN__DASHBOARD__LISTEN";
     private static final String ANY_PORT = "127.0.0.1:0";
     /** The number of concurrent pushes of a consumer that does not set {@code concurrency}. */
-    private static final int DEFAULT_REQUESTS = 8;
+    static final int DEFAULT_REQUESTS = 8;
 
     private final Path binary;
     private final Path folder;
@@ -87,9 +91,18 @@ final class ConsignRelay implements Relay {
             Files.writeString(config, "concurrency = " + contender.requests + "\n", StandardOpenOption.APPEND);
         }
         relay.run("migrate");
-        // The command that `init` recommends for this config.
-        relay.subcommand = "run";
-        return relay;
+        return relay.withAllRoles();
+    }
+
+    /** Selects {@code consign run}, the command that {@code init} recommends. Returns this relay. */
+    ConsignRelay withAllRoles() {
+        subcommand = "run";
+        return this;
+    }
+
+    /** Returns whether consign inherits this environment variable. */
+    static boolean inherits(String variable) {
+        return variable.startsWith(TUNING) || variable.equals(SCHEMA_VARIABLE);
     }
 
     /** Returns a relay with the same config of {@link #forNewTable}, which connects to these addresses. */
@@ -129,7 +142,7 @@ final class ConsignRelay implements Relay {
         command.add(0, binary.toString());
         ProcessBuilder builder = new ProcessBuilder(command).directory(folder.toFile());
         // Any other variable could point consign at a database that is not ours.
-        builder.environment().keySet().removeIf(name -> !name.startsWith(TUNING));
+        builder.environment().keySet().removeIf(name -> !inherits(name));
         builder.environment().putAll(variables);
         builder.environment().put("CONSIGN_LOG", "warn");
         return builder.redirectOutput(Redirect.DISCARD);

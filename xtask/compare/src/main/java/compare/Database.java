@@ -7,6 +7,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.Map;
+import java.util.Properties;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -48,7 +49,15 @@ final class Database implements AutoCloseable {
     }
 
     private Connection connect(String database) throws SQLException {
-        return DriverManager.getConnection(jdbcUrl(database));
+        Properties properties = new Properties();
+        if (kind == Kind.MYSQL) {
+            // Otherwise the driver asks the server before each INSERT whether the session is read-only.
+            properties.setProperty("useLocalSessionState", "true");
+        } else if (ConsignRelay.SCHEMA != null) {
+            // The producers must find consign's table.
+            properties.setProperty("currentSchema", ConsignRelay.SCHEMA + ", public");
+        }
+        return DriverManager.getConnection(jdbcUrl(database), properties);
     }
 
     String jdbcUrl(String database) {
@@ -162,6 +171,14 @@ final class Database implements AutoCloseable {
         try (Statement statement = connection.createStatement();
                 ResultSet rows = statement.executeQuery(sql)) {
             return rows.next() ? rows.getLong(1) : 0;
+        }
+    }
+
+    long mysqlStatus(String variable) throws SQLException {
+        try (Statement statement = connection.createStatement();
+                ResultSet rows = statement.executeQuery("SHOW GLOBAL STATUS LIKE '" + variable + "'")) {
+            rows.next();
+            return rows.getLong("Value");
         }
     }
 

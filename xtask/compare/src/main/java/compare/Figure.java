@@ -27,8 +27,16 @@ enum Figure {
     JIT_CPU_US("(JIT)", 0),
     POSTPONED_CPU_US("postponed µs", 0),
     POSTPONED_SECONDS("postponed s", 1),
+    DATABASE_CPU_PERCENT("database %", 1),
+    DATABASE_CPU_RATIO_TO_POLLER("/ poller", 2),
+    RELAY_CPU_PERCENT("relay %", 1),
+    STATEMENTS_PER_SECOND("statements/s", 0),
+    STATEMENTS_RATIO_TO_POLLER("/ poller", 2),
+    ROLLBACK_PERCENT("rollbacks %", 1),
     LATENCY_MEDIAN_MS("median ms", 1),
+    LATENCY_MEDIAN_RATIO_TO_POLLER("/ poller", 2),
     LATENCY_P99_MS("p99 ms", 1),
+    LATENCY_P99_RATIO_TO_POLLER("/ poller", 2),
     MEMORY_MIB("MiB", 0),
     OTHERS_PERCENT("others %", 0);
 

@@ -8,14 +8,14 @@ import java.util.List;
 
 /** Builds the programs in {@code xtask/compare/push}, and prepares their commands. */
 final class GoPrograms {
-    private static final String ADVICE = "the comparison with River needs Go 1.26 on the PATH";
+    private static final String ADVICE = "this comparison needs Go 1.26 on the PATH";
 
     private GoPrograms() {}
 
     static void build() throws Exception {
-        Main.progress("building the handler and the River client");
+        Main.progress("building the handler, the poller and the River client");
         go("build", "-buildvcs=false", "-o", "bin/", "./...");
-        // CI does not download River, and so cannot vet its client.
+        // CI does not download River, and so cannot vet its client or the poller.
         go("vet", "./...");
     }
 

@@ -20,6 +20,8 @@ final class Lineup implements Closeable {
     private DebeziumRelay debezium;
     private Jvm rocketMqPoller;
     private Broker keyedTopic;
+    /** Null unless the relays of the ordinary load are far from the database. */
+    private DelayProxy toDistantDatabase;
 
     Lineup(Options options, Servers servers, Database.Kind databaseKind, Broker.Kind brokerKind) throws Exception {
         this.options = options;
@@ -33,6 +35,10 @@ final class Lineup implements Closeable {
             case PUSH -> new PushHandler();
         };
         broker.reset();
+        if (options.isDistant()) {
+            toDistantDatabase = new DelayProxy(databasePort(), false);
+            toDistantDatabase.setRoundTripMillis(Ordinary.DELAY_MILLIS);
+        }
     }
 
     int databasePort() {
@@ -80,8 +86,8 @@ final class Lineup implements Closeable {
 
     /** Returns null for the contender without an outbox. */
     private Relay relay(Contender contender, Database database) throws Exception {
-        if (broker instanceof PushHandler handler) {
-            String url = database.consignUrl(databasePort());
+        if (broker instanceof PushHandler handler && !contender.isPoller()) {
+            String url = relayUrl(database);
             return contender.isRiver()
                     ? new RiverRelay(url, handler.url(), contender.requests)
                     : ConsignRelay.forPush(binary(contender), servers, url, handler.url(), contender);
@@ -89,6 +95,9 @@ final class Lineup implements Closeable {
         if (contender.hasNewTable()) {
             // This also creates the table for the poller.
             ConsignRelay consign = newTableRelay(contender, database);
+            if (options.isOrdinary()) {
+                return consign.withAllRoles();
+            }
             return contender.isPoller() ? poller(contender, database) : consign;
         }
         if (contender.isPoller()) {
@@ -115,7 +124,11 @@ final class Lineup implements Closeable {
         // On RabbitMQ, all contenders publish to the same queue through the default exchange.
         String nameOption = (brokerKind == Broker.Kind.KAFKA ? "--name=" : "--queue=") + name;
         return ConsignRelay.forNewTable(
-                binary(contender), servers, database.consignUrl(databasePort()), brokerUrl(brokerPort()), nameOption);
+                binary(contender), servers, relayUrl(database), brokerUrl(brokerPort()), nameOption);
+    }
+
+    private String relayUrl(Database database) {
+        return database.consignUrl(toDistantDatabase == null ? databasePort() : toDistantDatabase.port());
     }
 
     private String brokerUrl(int port) {
@@ -123,6 +136,14 @@ final class Lineup implements Closeable {
     }
 
     private Relay poller(Contender contender, Database database) throws Exception {
+        if (broker instanceof PushHandler handler) {
+            return new GoPollerRelay(
+                    relayUrl(database), "-push-to=" + handler.url(), "-requests=" + ConsignRelay.DEFAULT_REQUESTS);
+        }
+        if (brokerKind == Broker.Kind.RABBITMQ) {
+            return new GoPollerRelay(
+                    relayUrl(database), "-broker=" + brokerUrl(brokerPort()), "-queue=" + Broker.DESTINATION);
+        }
         if (brokerKind == Broker.Kind.KAFKA) {
             return new PollerRelay(database.consignUrl(databasePort()), contender.table(), brokerPort());
         }
@@ -166,6 +187,9 @@ final class Lineup implements Closeable {
         }
         if (keyedTopic != null) {
             keyedTopic.close();
+        }
+        if (toDistantDatabase != null) {
+            toDistantDatabase.close();
         }
         try (broker) {
             for (Stage stage : stages.values()) {

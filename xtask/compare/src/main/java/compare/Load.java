@@ -1,7 +1,5 @@
 package compare;
 
-import java.sql.Connection;
-import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
@@ -11,76 +9,69 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLongArray;
 import java.util.concurrent.locks.LockSupport;
 
-/**
- * Producers that start one transaction every millisecond. A transaction inserts an order and its event. For
- * Debezium it also deletes the event again, as Debezium's own outbox library does.
- */
-final class Load {
-    static final int PER_SECOND = 1000;
-    private static final int CONNECTIONS = 16;
-
-    private final Contender contender;
-    private final EventIds ids;
-    private final List<FutureTask<Void>> producers = new ArrayList<>();
+/** Starts transactions on a schedule, each on the next free {@link Producer}. */
+final class Load implements AutoCloseable {
+    private final List<Producer> producers = new ArrayList<>();
+    private final List<FutureTask<Void>> tasks = new ArrayList<>();
     private final AtomicInteger started = new AtomicInteger();
     private final AtomicInteger committed = new AtomicInteger();
+    private final long[] dueNanos;
     private final AtomicLongArray commitNanos;
-    private final long startNanos;
     private volatile boolean stopping;
 
-    Load(Database database, Contender contender, int transactionsMax) throws SQLException {
-        this.contender = contender;
-        ids = database.ids;
-        commitNanos = new AtomicLongArray(transactionsMax);
-        for (int index = 0; index < CONNECTIONS; index++) {
-            Connection connection = database.connect();
-            producers.add(new FutureTask<>(() -> produce(connection), null));
+    /** {@code dueNanos} has the time of each transaction after {@link #start}, in ascending order. */
+    Load(Stage stage, int connections, long[] dueNanos) throws SQLException {
+        this.dueNanos = dueNanos;
+        commitNanos = new AtomicLongArray(dueNanos.length);
+        for (int index = 0; index < connections; index++) {
+            producers.add(new Producer(stage.database(), stage.contender()));
         }
-        startNanos = System.nanoTime();
-        producers.forEach(producer -> new Thread(producer).start());
+    }
+
+    /** Commits probes on all connections in turn, so that each has prepared its statements before the start. */
+    void commitProbes(int count) throws SQLException {
+        for (int index = 0; index < count; index++) {
+            producers.get(index % producers.size()).commit(Events.PROBE + index);
+        }
+    }
+
+    void start() {
+        long startNanos = System.nanoTime();
+        producers.forEach(producer -> tasks.add(new FutureTask<>(() -> produce(producer, startNanos), null)));
+        tasks.forEach(task -> new Thread(task).start());
     }
 
     int committed() {
         return committed.get();
     }
 
-    /** Returns when the producer sent the COMMIT. The event can arrive before the COMMIT returns. */
+    /** Returns when the producer sent the COMMIT. */
     long commitNanos(int number) {
         return commitNanos.get(number);
     }
 
-    /** Ends the load, and returns the number of transactions. */
+    /** Ends the load early, and returns the number of transactions. */
     int stop() throws ExecutionException, InterruptedException {
         stopping = true;
-        for (FutureTask<Void> producer : producers) {
-            producer.get();
-        }
+        awaitEnd();
         return committed.get();
     }
 
-    private void produce(Connection connection) {
-        try (connection) {
-            connection.setAutoCommit(false);
-            PreparedStatement order = connection.prepareStatement("INSERT INTO orders VALUES (?, 7, 1999)");
-            PreparedStatement event = contender == Contender.NO_OUTBOX
-                    ? null
-                    : connection.prepareStatement(contender.insert() + "VALUES (?, 'order', ?, 'OrderPaid', ?)");
-            PreparedStatement delete = contender == Contender.DEBEZIUM
-                    ? connection.prepareStatement("DELETE FROM " + contender.table() + " WHERE id = ?")
-                    : null;
+    void awaitEnd() throws ExecutionException, InterruptedException {
+        for (FutureTask<Void> task : tasks) {
+            task.get();
+        }
+    }
+
+    private void produce(Producer producer, long startNanos) {
+        try {
             while (!stopping) {
                 int number = started.getAndIncrement();
-                if (number >= commitNanos.length()) {
+                if (number >= dueNanos.length) {
                     return;
                 }
-                LockSupport.parkNanos(startNanos + number * (1_000_000_000L / PER_SECOND) - System.nanoTime());
-                String id = ids.next().toString();
-                order.setLong(1, number);
-                order.execute();
-                execute(event, id, String.valueOf(number), Events.payload(number));
-                execute(delete, id);
-                commitNanos.set(number, System.nanoTime());
-                connection.commit();
+                LockSupport.parkNanos(startNanos + dueNanos[number] - System.nanoTime());
+                commitNanos.set(number, producer.commit(number));
                 committed.incrementAndGet();
             }
         } catch (SQLException error) {
@@ -88,12 +79,10 @@ final class Load {
         }
     }
 
-    private static void execute(PreparedStatement statement, String... values) throws SQLException {
-        if (statement != null) {
-            for (int index = 0; index < values.length; index++) {
-                statement.setString(index + 1, values[index]);
-            }
-            statement.execute();
+    @Override
+    public void close() throws SQLException {
+        for (Producer producer : producers) {
+            producer.close();
         }
     }
 }

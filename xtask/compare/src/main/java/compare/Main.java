@@ -3,6 +3,7 @@ package compare;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.List;
+import java.util.OptionalInt;
 
 /**
  * Runs Debezium, a batch poller, River and consign in turn on the same servers.
@@ -12,16 +13,17 @@ import java.util.List;
  *   <li>{@link Options} is the command line, and {@link Servers} starts and removes the servers.
  *   <li>{@link Pair} runs the rounds for one {@link Database} and one {@link Broker}, and {@link Lineup} sets up
  *       a {@link Stage} for each contender. {@link Report} prints each {@link Figure}.
- *   <li>{@link Backlog}, {@link LoggedBacklog} and {@link Steady} are the measurements. {@link DelayProxy} adds
- *       round-trip time.
+ *   <li>{@link Backlog}, {@link LoggedBacklog}, {@link Steady} and {@link Ordinary} are the measurements.
+ *       {@link DelayProxy} adds round-trip time.
  *   <li>{@link Relay} controls the process of a {@link Contender}. {@link DebeziumEngineMain} is the program
  *       in Debezium's process, and publishes through a {@link Sink}.
- *   <li>{@link Events} and {@link Load} write events with {@link EventIds}, {@link Arrivals} checks that they arrive,
- *       and {@link Usage} reads the CPU time and memory of the processes.
+ *   <li>{@link Events} and each {@link Producer} of a {@link Load} write events with {@link EventIds}, and
+ *       {@link Arrivals} checks that they arrive. {@link Usage} reads the CPU time and memory of the processes, and
+ *       {@link Activity} the database's counters.
  *   <li>{@link KeyedBacklog} measures consign and a poller on a {@link SourceTable} or a {@link NewTable}. The poller
  *       is the {@link PollerRelay} for Kafka, or {@link RocketMqPollerMain}. {@link KeyOrder} checks the order.
  *   <li>For pushes, consign and the {@link RiverRelay} send a keyed backlog to the {@link PushHandler}.
- *       {@link GoPrograms} builds the latter two.
+ *       {@link GoPrograms} builds the latter two, and the {@link GoPollerRelay} for the ordinary load.
  *   <li>{@link Wire} compares the Kafka records of both relays for the {@link WireRows}.
  * </ul>
  */
@@ -57,7 +59,7 @@ public final class Main {
     }
 
     private static boolean run(Options options) throws Exception {
-        if (options.isPush()) {
+        if (options.isPush() || options.isOrdinary()) {
             GoPrograms.build();
         }
         Servers servers = Servers.start(options);
@@ -68,9 +70,11 @@ public final class Main {
         try {
             for (Database.Kind database : options.databases()) {
                 for (Broker.Kind broker : options.brokers()) {
-                    Pair.Result result = new Pair.Result(database, broker, new EnumMap<>(Options.Workload.class));
-                    results.add(result);
-                    Pair.run(options, servers, result);
+                    for (OptionalInt rate : options.rates()) {
+                        var result = new Pair.Result(database, broker, rate, new EnumMap<>(Options.Workload.class));
+                        results.add(result);
+                        Pair.run(options, servers, result);
+                    }
                 }
             }
         } finally {

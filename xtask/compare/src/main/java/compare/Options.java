@@ -9,7 +9,10 @@ import java.util.List;
 import java.util.Locale;
 import java.util.OptionalInt;
 
-/** The command line. The usage text is in xtask/src/main.rs. {@code baseline} is null unless it is given. */
+/**
+ * The command line. The usage text is in xtask/src/main.rs. {@code baseline} is null unless it is given.
+ * {@code rate} and {@code isDistant} apply only to the ordinary load.
+ */
 record Options(
         boolean json,
         boolean wire,
@@ -27,6 +30,8 @@ record Options(
         int steadySeconds,
         int debeziumPollMillis,
         EventIds ids,
+        OptionalInt rate,
+        boolean isDistant,
         List<Database.Kind> databases,
         List<Broker.Kind> brokers,
         List<Workload> workloads,
@@ -39,6 +44,8 @@ record Options(
         STEADY,
         GROWTH,
         DELAY,
+        /** Never together with another workload. */
+        ORDINARY,
         /** Last, because it raises the peak memory of Debezium's JVM and has warm-up rates of its own. */
         LARGE
     }
@@ -70,12 +77,13 @@ record Options(
         boolean debezium = true;
         boolean poller = true;
         boolean postponed = true;
-        int rounds = 5;
+        OptionalInt rounds = OptionalInt.empty();
         OptionalInt events = OptionalInt.empty();
         int backlogSeconds = 5;
         OptionalInt limit = OptionalInt.empty();
         OptionalInt keys = OptionalInt.empty();
-        int steadySeconds = 3;
+        OptionalInt steadySeconds = OptionalInt.empty();
+        OptionalInt rate = OptionalInt.empty();
         int pollMillis = 10;
         EventIds ids = EventIds.TIME_ORDERED;
         List<String> only = new ArrayList<>();
@@ -91,21 +99,31 @@ record Options(
                 case "--no-poller" -> poller = false;
                 case "--no-postponed" -> postponed = false;
                 case "--random-ids" -> ids = EventIds.RANDOM;
-                case "--rounds" -> rounds = number(option, words, 1, 100);
+                case "--rounds" -> rounds = OptionalInt.of(number(option, words, 1, 100));
                 case "--events" -> events = OptionalInt.of(number(option, words, 10_000, 1_000_000));
                 case "--backlog-seconds" -> backlogSeconds = number(option, words, 1, 60);
                 case "--limit-seconds" -> limit = OptionalInt.of(number(option, words, 1, 300));
                 case "--keys" -> keys = OptionalInt.of(keys(option, words));
-                case "--steady-seconds" -> steadySeconds = number(option, words, 1, 600);
+                case "--steady-seconds" -> steadySeconds = OptionalInt.of(number(option, words, 1, 600));
+                case "--rate" -> rate = OptionalInt.of(number(option, words, 0, 5000));
                 case "--debezium-poll-ms" -> pollMillis = number(option, words, 1, 1000);
                 case "--only" -> only.addAll(List.of(value(option, words).split("[/,]", -1)));
                 case "--skip" -> skip.addAll(List.of(value(option, words).split(",", -1)));
                 default -> throw new IllegalArgumentException("unknown option `" + option + "`");
             }
         }
-        boolean isPush = !wire && only.contains(name(Broker.Kind.PUSH));
-        if (isPush) {
-            completePushNames(only);
+        boolean isOrdinary = !wire && only.contains(name(Workload.ORDINARY));
+        boolean isDistant = isOrdinary && only.removeIf(name(Workload.DELAY)::equals);
+        if (rate.isPresent() && !isOrdinary) {
+            throw new IllegalArgumentException("--rate needs `--only ordinary`");
+        }
+        boolean isPush = !wire && !isOrdinary && only.contains(name(Broker.Kind.PUSH));
+        if (isOrdinary) {
+            completeNames(only, "ordinary", List.of(List.of("mysql", "postgres"), List.of("rabbitmq", "push"),
+                    List.of("new_table")));
+        } else if (isPush) {
+            completeNames(only, "push", List.of(List.of("postgres"), List.of("backlog", "growth"),
+                    List.of("new_table", "new_ordered")));
             if (keys.isPresent()) {
                 throw new IllegalArgumentException("--keys does not apply to push, which always has 10000 keys");
             }
@@ -114,6 +132,9 @@ record Options(
         }
         int limitSeconds = limit.orElse(isPush ? 3 : 10);
         List<Database.Kind> databases = take(only, Database.Kind.values(), List.of(Database.Kind.values()));
+        if (ConsignRelay.SCHEMA != null && (!isOrdinary || databases.contains(Database.Kind.MYSQL))) {
+            throw new IllegalArgumentException(ConsignRelay.SCHEMA_VARIABLE + " needs `--only ordinary/postgres`");
+        }
         Broker.Kind[] knownBrokers = wire ? new Broker.Kind[] {Broker.Kind.KAFKA} : Broker.Kind.values();
         List<Broker.Kind> usualBrokers =
                 wire ? List.of(Broker.Kind.KAFKA) : List.of(Broker.Kind.RABBITMQ, Broker.Kind.KAFKA);
@@ -158,9 +179,10 @@ record Options(
             // These modes are compared with the poller.
             debezium = false;
         }
-        Options options = new Options(json, wire, binary, baseline, debezium, poller, bulk, postponed, rounds, events,
-                backlogSeconds, limitSeconds, keys, steadySeconds, pollMillis, ids, databases, brokers, workloads,
-                modes, skipped);
+        Options options = new Options(json, wire, binary, baseline, debezium, poller, bulk, postponed,
+                rounds.orElse(isOrdinary ? 3 : 5), events, backlogSeconds, limitSeconds, keys,
+                steadySeconds.orElse(isOrdinary ? 9 : 3), pollMillis, ids, rate, isDistant, databases, brokers,
+                workloads, modes, skipped);
         if (!wire && brokers.stream().allMatch(broker -> options.workloads(broker).isEmpty())) {
             throw new IllegalArgumentException("these options leave no contender of consign; the mode `source_table` "
                     + "needs the workload backlog or growth, and `source_ordered` needs backlog");
@@ -168,21 +190,30 @@ record Options(
         return options;
     }
 
-    /** Adds the defaults for pushes to the names of {@code --only}, and rejects names that do not apply to pushes. */
-    private static void completePushNames(List<String> only) {
-        List<List<String>> groups = List.of(List.of("push"), List.of("postgres"), List.of("backlog", "growth"),
-                List.of("new_table", "new_ordered"));
+    /** Adds each group of which {@code --only} names nothing, and rejects names that do not apply to the comparison. */
+    private static void completeNames(List<String> only, String comparison, List<List<String>> groups) {
         List<String> known = groups.stream().flatMap(List::stream).toList();
         for (String word : only) {
-            if (!known.contains(word)) {
-                throw new IllegalArgumentException("with push, --only takes " + known + ", not `" + word + "`");
+            if (!known.contains(word) && !word.equals(comparison)) {
+                throw new IllegalArgumentException(
+                        "with " + comparison + ", --only takes " + known + ", not `" + word + "`");
             }
         }
         groups.stream().filter(group -> group.stream().noneMatch(only::contains)).forEach(only::addAll);
     }
 
+    /** Returns whether this is the comparison of backlogs with River. */
     boolean isPush() {
-        return brokers.contains(Broker.Kind.PUSH);
+        return brokers.contains(Broker.Kind.PUSH) && !isOrdinary();
+    }
+
+    boolean isOrdinary() {
+        return workloads.contains(Workload.ORDINARY);
+    }
+
+    /** Returns the rate of each {@link Pair.Result}. The other workloads share one result without a rate. */
+    List<OptionalInt> rates() {
+        return isOrdinary() && rate.isEmpty() ? Ordinary.RATES.stream().map(OptionalInt::of).toList() : List.of(rate);
     }
 
     /** Returns the selected workloads in which one of the selected modes takes part with this broker. */
@@ -201,6 +232,14 @@ record Options(
     private boolean takesPart(Contender contender, Workload workload, Broker.Kind broker) {
         if (contender.mode != null && !modes.contains(contender.mode) || contender.isBaseline && baseline == null) {
             return false;
+        }
+        if (workload == Workload.ORDINARY) {
+            return switch (contender) {
+                case NEW_TABLE, BASELINE_NEW_TABLE -> broker == Broker.Kind.RABBITMQ;
+                case PUSH_8, BASELINE_PUSH_8, RIVER_8 -> broker == Broker.Kind.PUSH;
+                case POLLER -> poller;
+                default -> false;
+            };
         }
         boolean isBacklog = workload == Workload.BACKLOG;
         if (contender.isPush() != isPush()) {

@@ -7,15 +7,18 @@ import java.util.Collections;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalInt;
 
 /** Runs all rounds for one database and one broker. */
 final class Pair {
     /** The figures of one workload in one round. */
     record Round(Map<Contender, Map<Figure, Double>> figures) {}
 
-    record Result(Database.Kind database, Broker.Kind broker, Map<Workload, List<Round>> rounds) {
+    /** {@code rate} is the number of events a second, and is present only for the ordinary load. */
+    record Result(Database.Kind database, Broker.Kind broker, OptionalInt rate, Map<Workload, List<Round>> rounds) {
         String name() {
-            return Options.name(database) + "/" + Options.name(broker);
+            String pair = Options.name(database) + "/" + Options.name(broker);
+            return rate.isPresent() ? pair + ", " + rate.getAsInt() + " events a second" : pair;
         }
     }
 
@@ -36,6 +39,11 @@ final class Pair {
     private static final int BACKLOG_POLL_MILLIS = 10;
     private static final List<Figure> ABOVE_NO_OUTBOX =
             List.of(Figure.CPU_US, Figure.DATABASE_CPU_US, Figure.BROKER_CPU_US);
+    private static final Map<Figure, Figure> ORDINARY_RATIOS = Map.of(
+            Figure.DATABASE_CPU_PERCENT, Figure.DATABASE_CPU_RATIO_TO_POLLER,
+            Figure.STATEMENTS_PER_SECOND, Figure.STATEMENTS_RATIO_TO_POLLER,
+            Figure.LATENCY_MEDIAN_MS, Figure.LATENCY_MEDIAN_RATIO_TO_POLLER,
+            Figure.LATENCY_P99_MS, Figure.LATENCY_P99_RATIO_TO_POLLER);
 
     private final Options options;
     private final Lineup lineup;
@@ -58,6 +66,7 @@ final class Pair {
                     case BACKLOG -> pair.backlog(workload, Events.PAYLOAD_BYTES);
                     case LARGE -> pair.backlog(workload, Events.LARGE_PAYLOAD_BYTES);
                     case STEADY -> pair.steady();
+                    case ORDINARY -> pair.ordinary();
                     case GROWTH -> pair.growth();
                     case DELAY -> pair.delay();
                 }
@@ -104,6 +113,17 @@ final class Pair {
             warmUpConsign(Workload.STEADY);
         }
         rounds(Workload.STEADY, (contender, round) -> Steady.run(lineup.stage(contender), options.steadySeconds()));
+    }
+
+    private void ordinary() throws Exception {
+        // New databases and tables cause background work, which must not count for the first contender.
+        List<Stage> stages = new ArrayList<>();
+        for (Contender contender : contenders(Workload.ORDINARY)) {
+            stages.add(lineup.stage(contender));
+        }
+        stages.get(0).awaitQuiet(false, 5);
+        rounds(Workload.ORDINARY, (contender, round) ->
+                Ordinary.run(lineup.stage(contender), result.rate().getAsInt(), options.steadySeconds(), round));
     }
 
     private void growth() throws Exception {
@@ -214,7 +234,9 @@ final class Pair {
     }
 
     private List<Contender> contenders(Workload workload) {
-        return options.contenders(workload, result.broker());
+        return options.contenders(workload, result.broker()).stream()
+                .filter(contender -> !contender.isRiver() || result.database() == Database.Kind.POSTGRES)
+                .toList();
     }
 
     private String title(Workload workload) {
@@ -230,7 +252,11 @@ final class Pair {
             for (Contender contender : order) {
                 round.figures().put(contender, measurement.run(contender, index));
             }
-            addRatios(workload, round.figures());
+            if (workload == Workload.ORDINARY) {
+                addOrdinaryRatios(round.figures());
+            } else {
+                addRatios(workload, round.figures());
+            }
             result.rounds().computeIfAbsent(workload, unused -> new ArrayList<>()).add(round);
             Main.progress("%s, round %d of %d%n%s"
                     .formatted(title(workload), index + 1, options.rounds(), Report.table(round)));
@@ -239,6 +265,16 @@ final class Pair {
             Round medians = Report.medians(result.rounds().get(workload));
             Main.progress("%s, medians%n%s".formatted(title(workload), Report.table(medians)));
         }
+    }
+
+    private static void addOrdinaryRatios(Map<Contender, Map<Figure, Double>> all) {
+        Map<Figure, Double> poller = all.getOrDefault(Contender.POLLER, Map.of());
+        ORDINARY_RATIOS.forEach((figure, ratio) -> {
+            // An idle run has no latency, and a short one may end before MySQL has used one tick of CPU time.
+            if (poller.getOrDefault(figure, 0.0) > 0) {
+                all.values().forEach(own -> own.put(ratio, own.get(figure) / poller.get(figure)));
+            }
+        });
     }
 
     private static void addRatios(Workload workload, Map<Contender, Map<Figure, Double>> all) {

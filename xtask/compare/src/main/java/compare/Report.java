@@ -63,6 +63,7 @@ final class Report {
                     .put("steady_cpu_ratio", highest(result, Workload.STEADY, Figure.CPU_RATIO))
                     .put("database_version", servers.get(Options.name(result.database())).version())
                     .put("broker_version", broker == null ? null : broker.version());
+            result.rate().ifPresent(rate -> pair.put("rate", rate));
             result.rounds().forEach((workload, rounds) -> {
                 ObjectNode node = pair.putObject(Options.name(workload));
                 put(node, medians(rounds));
@@ -151,6 +152,23 @@ final class Report {
                 OTHERS_NOTE);
     }
 
+    private static List<String> ordinaryNotes(Options options) {
+        List<String> notes = new ArrayList<>(List.of(
+                "Medians of %d rounds of %d s. Ratios are taken within a round. Every event arrived exactly once."
+                        .formatted(options.rounds(), options.steadySeconds()),
+                "new_table is the config of `consign init --yes`. push_8 adds `--push-to`, and has 8 requests at once.",
+                "The poller has a plain table, and sleeps 100 ms. River's FetchCooldown is 1 ms instead of 100.",
+                "CPU time is in per cent of a core. The database's figures include the producers' transactions.",
+                "Rollbacks: their share of all transactions. MySQL does not count those in autocommit mode.",
+                "Latency counts from the moment at which the producer sends its COMMIT.",
+                OTHERS_NOTE));
+        if (options.isDistant()) {
+            notes.add("Delay: a proxy adds %d ms to each round trip between a relay and the database."
+                    .formatted(Ordinary.DELAY_MILLIS));
+        }
+        return notes;
+    }
+
     private static List<String> brokerNotes(Options options) {
         List<String> notes = new ArrayList<>(List.of(
                 "Medians of %d rounds against Debezium %s. Ratios are taken within a round."
@@ -177,7 +195,12 @@ final class Report {
     }
 
     private static List<String> notes(Options options) {
-        List<String> notes = new ArrayList<>(options.isPush() ? pushNotes(options) : brokerNotes(options));
+        List<String> notes = new ArrayList<>();
+        if (options.isOrdinary()) {
+            notes.addAll(ordinaryNotes(options));
+        } else {
+            notes.addAll(options.isPush() ? pushNotes(options) : brokerNotes(options));
+        }
         if (options.workloads().contains(Workload.GROWTH)) {
             notes.add("Growth: the reference is a backlog that is " + Pair.GROWTH_FACTOR + " times smaller.");
         }
@@ -188,7 +211,7 @@ final class Report {
         notes.add("Event ids are %s. Plain outbox tables and River's jobs have sequence numbers instead."
                 .formatted(options.ids() == EventIds.RANDOM ? "random UUIDs" : "UUIDv7"));
         System.getenv().forEach((name, value) -> {
-            if (name.startsWith(ConsignRelay.TUNING)) {
+            if (ConsignRelay.inherits(name)) {
                 notes.add("consign ran with " + name + "=" + value + ".");
             }
         });

@@ -6,6 +6,10 @@ import java.lang.ProcessBuilder.Redirect;
 /** Creates River's tables, and controls the process of its client. */
 final class RiverRelay implements Relay {
     static final String TABLE = "river_job";
+    /** Takes the payload. */
+    static final String INSERT_ONE = "INSERT INTO " + TABLE + " (kind, max_attempts, args) VALUES ('OrderPaid', 25, ?)";
+    /** River's client sends this with an inserted job. Without it, the workers would poll once a second. */
+    static final String NOTIFY = "SELECT pg_notify('public.river_insert', '{\"queue\": \"default\"}')";
 
     private final ProcessBuilder command;
     private Process process;

@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
@@ -39,12 +40,23 @@ final class Servers {
         Files.createDirectories(FOLDER);
         System.setProperty(Jvm.ROCKETMQ_LOGS, FOLDER.toString());
         xtask(List.of("up"), names);
+        if (options.isOrdinary() && options.databases().contains(Database.Kind.POSTGRES)) {
+            restartPostgresWith(Activity.POSTGRES_EXTENSION);
+        }
         Servers servers = new Servers();
         for (JsonNode row : new ObjectMapper().readTree(xtask(List.of("status", "--json"), names))) {
             Server server = new Server(row.get("pid").asLong(), row.get("port").asInt(), row.get("version").asText());
             servers.running.put(row.get("name").asText(), server);
         }
         return servers;
+    }
+
+    /** ALTER SYSTEM would have no effect, because xtask clears its file at each start. */
+    private static void restartPostgresWith(String library) throws IOException, InterruptedException {
+        Path config = FOLDER.resolveSibling("run/postgres/data/postgresql.conf");
+        Files.writeString(config, "shared_preload_libraries = '" + library + "'\n", StandardOpenOption.APPEND);
+        xtask(List.of("down"), List.of("postgres"));
+        xtask(List.of("up"), List.of("postgres"));
     }
 
     Server get(String service) {

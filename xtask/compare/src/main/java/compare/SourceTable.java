@@ -9,6 +9,9 @@ final class SourceTable {
     static final String RETRY_TABLE = "consign_retry_" + NAME;
     static final String TOPIC = "orders";
     static final int PARTITIONS = 3;
+    /** Takes the key and the payload. */
+    static final String INSERT_ONE =
+            "INSERT INTO " + NAME + " (aggregate_id, type, payload) VALUES (?, 'OrderPaid', ?)";
 
     private SourceTable() {}
 

@@ -60,7 +60,8 @@ record Stage(Database database, Broker broker, long brokerPid, Contender contend
             database.execute("TRUNCATE TABLE " + SourceTable.RETRY_TABLE);
         }
         if (contender.isPush() && !contender.isRiver()) {
-            database.execute("TRUNCATE TABLE consign_effect_doubt, consign_effect_result");
+            database.execute("TRUNCATE TABLE consign_effect_doubt");
+            database.execute("TRUNCATE TABLE consign_effect_result");
         }
         if (contender.isAppendOnly() && database.kind == Database.Kind.MYSQL) {
             // A relay that is stopped right after a backlog has not cleared its receipts.

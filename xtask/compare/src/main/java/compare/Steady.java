@@ -1,16 +1,18 @@
 package compare;
 
 import java.util.Map;
-import java.util.stream.IntStream;
+import java.util.stream.LongStream;
 
 /**
- * Measures a relay that keeps up with the {@link Load}. The observer first reads events to measure their
- * latency. It then disconnects, so that the CPU time does not include the broker's deliveries to it.
+ * Measures a relay that keeps up with one transaction every millisecond. The observer first reads events to measure
+ * their latency. It then disconnects, so that the CPU time does not include the broker's deliveries to it.
  */
 final class Steady {
+    private static final int PER_SECOND = 1000;
+    private static final int CONNECTIONS = 16;
     /** The events that warm up connections and caches. */
-    private static final int UNMEASURED = Load.PER_SECOND / 2;
-    private static final int LATENCY_SAMPLES = Load.PER_SECOND;
+    private static final int UNMEASURED = PER_SECOND / 2;
+    private static final int LATENCY_SAMPLES = PER_SECOND;
 
     private Steady() {}
 
@@ -19,9 +21,11 @@ final class Steady {
         if (relay != null) {
             stage.startAndProbe();
         }
-        int eventsMax = (seconds + Wait.LIMIT_SECONDS) * Load.PER_SECOND;
+        int eventsMax = (seconds + Wait.LIMIT_SECONDS) * PER_SECOND;
         Arrivals arrivals = new Arrivals(eventsMax);
-        Load load = new Load(stage.database(), stage.contender(), eventsMax);
+        long[] dueNanos = LongStream.range(0, eventsMax).map(number -> number * 1_000_000_000 / PER_SECOND).toArray();
+        Load load = new Load(stage, CONNECTIONS, dueNanos);
+        load.start();
         if (relay == null) {
             Wait.until("the first transactions", () -> load.committed() >= UNMEASURED);
         } else {
@@ -35,23 +39,19 @@ final class Steady {
         int measured = load.committed() - before;
         Map<Figure, Double> figures = Figure.of(stage.usage(true).since(start), measured);
         int events = load.stop();
-        if (Math.abs(figures.get(Figure.PER_SECOND) / Load.PER_SECOND - 1) > 0.05) {
+        load.close();
+        if (Math.abs(figures.get(Figure.PER_SECOND) / PER_SECOND - 1) > 0.05) {
             warn(stage, "the producers did not keep their rate, so the CPU time is not comparable");
         }
 
         if (relay != null) {
             // A relay that falls behind would appear cheap, because it has not yet paid for all events.
             long waiting = events - arrivals.firstMissing() - stage.broker().unread();
-            if (waiting > Load.PER_SECOND / 2) {
+            if (waiting > PER_SECOND / 2) {
                 warn(stage, waiting + " events were still waiting, so the CPU time is too low");
             }
             arrivals.verify(stage.broker(), relay, events);
-            double[] millis = IntStream.range(UNMEASURED, UNMEASURED + LATENCY_SAMPLES)
-                    .mapToDouble(number -> (arrivals.nanos(number) - load.commitNanos(number)) / 1e6)
-                    .sorted()
-                    .toArray();
-            figures.put(Figure.LATENCY_MEDIAN_MS, millis[millis.length / 2]);
-            figures.put(Figure.LATENCY_P99_MS, millis[millis.length * 99 / 100]);
+            figures.putAll(arrivals.latencies(load, UNMEASURED, UNMEASURED + LATENCY_SAMPLES));
             figures.put(Figure.MEMORY_MIB, Usage.peakMebibytes(relay.process()));
         }
         stage.clear();
