@@ -6,12 +6,13 @@ from projects import GO_BUILD, ROOT, UNOPTIMIZED, Command, Project, Variant, lin
 
 GO_TEST = ["go", "test", "-count=1", "-vet=off", UNOPTIMIZED, "-ldflags=-s -w"]
 
-# Vetting the River client means compiling River, so `cargo xtask compare --only push` does that.
+# Vetting the River client and the poller means compiling their libraries, so
+# `cargo xtask compare --only push` does that.
 COMPARE = ROOT / "xtask/compare/push"
 # The artifact of a Go module is its source.
 PACKAGE = Project(
     "clients/go",
-    lint=[*lint_go(str(COMPARE / "handler/main.go")), run_gofmt(str(COMPARE / "river"))],
+    lint=[*lint_go(str(COMPARE / "handler/main.go")), run_gofmt(str(COMPARE))],
 )
 # Only this module has the driver that order.go needs.
 PROGRAM = Project(

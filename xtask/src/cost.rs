@@ -275,7 +275,7 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Inserts the events of `xtask compare`: a random UUID, and a JSON payload of 255 bytes with a number.
+    /// Inserts events as `xtask compare --random-ids` does: a UUID, and a JSON payload of 255 bytes with a number.
     fn fill(&self, mode: &Mode, events: u64) -> Result<()> {
         let insert = format!(
             "INSERT INTO {} SELECT gen_random_uuid(), 'order', n, 'OrderPaid',
