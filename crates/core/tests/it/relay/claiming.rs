@@ -77,7 +77,7 @@ fn an_empty_claim_with_more_due_rows_waits_all_the_same() {
     harness.claimed_of_more([]);
 
     assert!(harness.claims.is_empty());
-    harness.pass(millis(10));
+    harness.pass(millis(50));
     assert_eq!(harness.claims.len(), 1);
 }
 

@@ -64,7 +64,8 @@ fn a_success_soon_after_a_settle_lingers_unless_something_waits_for_it() {
         ("lease", RelaySettings { lease: seconds(6), settle_linger: seconds(2), ..usual() }, |_| {}, 1000),
     ];
     for (case, settings, then, waits) in cases {
-        let mut harness = Harness::new(settings, &["a"]);
+        // The claims below must not use up the time that is measured.
+        let mut harness = Harness::new(RelaySettings { poll_min: millis(5), ..settings }, &["a"]);
         let began = harness.now;
         harness.claimed(rows("e", 2, "a"));
         harness.complete("e0", confirmed());
