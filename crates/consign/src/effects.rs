@@ -195,10 +195,8 @@ impl Destination for Effects {
             return outcome;
         }
 
-        if self.is_push(&event)
-            && let Some(kept) = slots.keep(slot, &event.event_type)
-        {
-            self.late_pushes.follow(event.id.clone(), call, kept);
+        if self.is_push(&event) {
+            self.late_pushes.follow(event.id.clone(), call, slots.keep(slot, &event.event_type));
         }
         Outcome::Unknown(UnknownReason::ConfirmTimedOut)
     }

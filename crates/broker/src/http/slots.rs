@@ -30,7 +30,8 @@ pub enum RequestSlot {
 pub struct KeptSlot {
     event_type: String,
     kept: watch::Sender<Vec<String>>,
-    _permit: OwnedSemaphorePermit,
+    /// `None` for a push that had the extra slot.
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl RequestSlots {
@@ -54,7 +55,7 @@ impl RequestSlots {
         };
         let extra = async {
             let may_take =
-                |kept: &Vec<String>| kept.len() == self.limit && kept.iter().all(|it| it != event_type);
+                |kept: &Vec<String>| kept.len() >= self.limit && kept.iter().all(|it| it != event_type);
             // This fails only without a sender, and `self` has one.
             drop(self.kept.subscribe().wait_for(may_take).await);
             acquire(&self.extra).await
@@ -67,15 +68,15 @@ impl RequestSlots {
         }
     }
 
-    /// Keeps the slot of a push that has timed out. The extra slot is freed instead, and its push keeps a regular one
-    /// only if that has become free.
-    pub fn keep(&self, slot: RequestSlot, event_type: &str) -> Option<KeptSlot> {
+    /// Keeps the slot of a push that has timed out. The extra slot is freed for the other types, and its push keeps a
+    /// regular one only if that has become free.
+    pub fn keep(&self, slot: RequestSlot, event_type: &str) -> KeptSlot {
         let permit = match slot {
-            RequestSlot::Regular(permit) => permit,
-            RequestSlot::Extra(_) => Arc::clone(&self.regular).try_acquire_owned().ok()?,
+            RequestSlot::Regular(permit) => Some(permit),
+            RequestSlot::Extra(_) => Arc::clone(&self.regular).try_acquire_owned().ok(),
         };
         self.kept.send_modify(|kept| kept.push(event_type.into()));
-        Some(KeptSlot { event_type: event_type.into(), kept: self.kept.clone(), _permit: permit })
+        KeptSlot { event_type: event_type.into(), kept: self.kept.clone(), _permit: permit }
     }
 }
 
@@ -129,14 +130,15 @@ mod tests {
     }
 
     #[test]
-    fn a_timeout_frees_the_extra_slot_and_an_answer_frees_a_kept_one() {
+    fn a_timeout_frees_the_extra_slot_for_other_types_and_an_answer_frees_a_kept_one() {
         let slots = RequestSlots::new(1);
         let kept = slots.keep(take(&slots, "Hangs").unwrap(), "Hangs");
 
-        assert!(slots.keep(take(&slots, "Other").unwrap(), "Other").is_none());
+        let also_kept = slots.keep(take(&slots, "AlsoHangs").unwrap(), "AlsoHangs");
+        assert!(take(&slots, "AlsoHangs").is_none());
         assert!(matches!(take(&slots, "Other"), Some(RequestSlot::Extra(_))));
 
-        drop(kept);
+        drop((kept, also_kept));
         let running = take(&slots, "Hangs");
         assert!(matches!(running, Some(RequestSlot::Regular(_))));
         assert!(take(&slots, "Other").is_none(), "no slot is kept");

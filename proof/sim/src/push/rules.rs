@@ -194,7 +194,7 @@ impl Observer<'_> {
     pub(super) fn keep_slot(&mut self, now: Monotonic, id: PublishId, position: usize) {
         let held = &self.held[position];
         let push = KeptPush { row: held.row, event_type: held.event_type, is_retry: self.is_retry(held) };
-        self.kept.time_out(now, id, push, self.scenario.concurrency);
+        self.kept.time_out(now, id, push);
     }
 
     /// A success after the timeout closes the circuits like any other, but is no evidence against other events.

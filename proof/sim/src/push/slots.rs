@@ -2,7 +2,8 @@
 //!
 //! - A push has one of `concurrency` *slots*. After its timeout, it *keeps* the slot until its connection answers or
 //!   closes, for five minutes at most.
-//! - If all slots are kept, one extra slot serves the types that keep none. A timeout frees that slot.
+//! - If all slots are kept, one extra slot serves the types that keep none. A timeout frees that slot, but its push
+//!   counts as kept.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,11 +33,8 @@ impl KeptSlots {
         self.pushes.values().filter(is_kept).map(|(push, _)| push)
     }
 
-    /// Records a timeout. The push has had the extra slot if all others are kept.
-    pub fn time_out(&mut self, now: Monotonic, id: PublishId, push: KeptPush, concurrency: usize) {
-        if self.at(now).count() < concurrency {
-            self.pushes.insert(id, (push, now));
-        }
+    pub fn time_out(&mut self, now: Monotonic, id: PublishId, push: KeptPush) {
+        self.pushes.insert(id, (push, now));
     }
 
     /// Records that the connection of a push has answered or closed. Returns the push if it still had its slot.

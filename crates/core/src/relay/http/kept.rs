@@ -123,17 +123,15 @@ pub fn running_push<D: RandomSource>(
         .then_some((name, &event.id))
 }
 
-/// Records that the connection of a push is still open after its timeout. The push keeps its slot, unless that is the
-/// extra one.
+/// Records that the connection of a push is still open after its timeout. A push in the extra slot counts as kept too.
+/// The extra slot then serves the remaining types, so a second hanging type cannot take it again and again.
 pub fn keep_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId) {
     let Some((name, event)) = running_push(relay, id) else { return };
     let slot = KeptSlot { event: event.clone(), ends: now.plus(SLOT_KEPT_MAX) };
     let http = relay.http(&name.clone());
 
     http.expire_kept_slots(now);
-    if http.kept.len() < http.limits.window {
-        http.kept.insert(id, slot);
-    }
+    http.kept.insert(id, slot);
 }
 
 /// Records that the connection of a push has answered or closed after its timeout.

@@ -51,14 +51,29 @@ fn a_fresh_relay_finds_another_type_behind_the_backlog_of_a_hanging_one() {
 fn two_hanging_types_keep_every_slot_and_the_others_share_the_extra_one() {
     let mut system = with_long_handlers(&["Mail", "Paid"], FOREVER);
     // Types that hang from the same moment would share seven slots, and leave the last one free.
-    system.insert("Mail", 50);
+    system.insert("Mail", 7);
     system.run(seconds(1));
     system.insert("Paid", 50);
+    system.insert("Mail", 50);
     system.run(seconds(16));
 
     system.run_healthy_traffic(100);
 
     assert_eq!(system.running_max, 8);
+    system.assert_healthy_events_were_prompt();
+}
+
+#[test]
+fn a_second_hanging_type_takes_the_extra_slot_only_once() {
+    let mut system = with_long_handlers(&["Mail", "Paid"], FOREVER);
+    system.insert("Mail", 50);
+    system.run(seconds(1));
+    system.insert("Paid", 50);
+    system.run(seconds(31));
+
+    system.run_healthy_traffic(250);
+
+    assert_eq!(system.running_max, 9);
     system.assert_healthy_events_were_prompt();
 }
 
