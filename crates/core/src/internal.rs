@@ -92,6 +92,11 @@ pub fn is_denial(reason: &str) -> bool {
     crate::failure::FailureReason::parse(reason).is_denial()
 }
 
+/// Returns whether a row's `last_error` says that its HTTP call has timed out, or waits because others have.
+pub fn is_call_timeout(reason: &str) -> bool {
+    crate::failure::FailureReason::parse(reason).is_call_timeout()
+}
+
 /// Returns whether a row's `last_error` says that its push has only just timed out, and the handler may still succeed.
 pub fn is_slow_handler(reason: &str) -> bool {
     crate::failure::FailureReason::parse(reason).is_slow_handler()

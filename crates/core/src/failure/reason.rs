@@ -28,6 +28,7 @@ pub const RETRY_LATER_REMARK: &str = " and `Retry-After`";
 /// Part of the protocol of the client packages: their answer begins with this text if a push cannot lock its marker.
 const LOCKED_MARKER: &str = "the marker is locked:";
 /// The details of [`FailureReason::Unknown`] while a push keeps its slot: soon after its timeout, and later.
+pub(crate) const NO_RESPONSE: &str = "no response arrived before the deadline";
 pub(crate) const HANDLER_SLOW: &str = "the handler is still running after the timeout";
 pub(crate) const HANDLER_OVERDUE: &str = "the handler has not answered long after the timeout";
 const EXHAUSTED: &str = "given up after ";
@@ -175,6 +176,11 @@ impl<'a> FailureReason<'a> {
     pub(crate) fn is_locked_marker(self) -> bool {
         matches!(self, Self::HandlerFailed(answer) if answer.contains(LOCKED_MARKER))
             || matches!(self, Self::Unknown(HANDLER_OVERDUE) | Self::Other(HANDLER_OVERDUE))
+    }
+
+    /// Returns whether an HTTP call has timed out, or waits because others have.
+    pub(crate) fn is_call_timeout(self) -> bool {
+        matches!(self.root_cause(), Self::Unknown(NO_RESPONSE) | Self::Other(NO_RESPONSE))
     }
 
     /// Returns whether a push has only just timed out, and its handler may still succeed.

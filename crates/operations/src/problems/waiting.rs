@@ -6,7 +6,7 @@ use std::time::Duration;
 use consign_config::{Config, Reads};
 use consign_core::failure::FailureReason;
 use consign_core::finding::Severity;
-use consign_core::internal::{is_denial, is_requested_wait, shell_operand, shell_option};
+use consign_core::internal::{is_call_timeout, is_denial, is_requested_wait, shell_operand, shell_option};
 use consign_store::diagnostic::counted;
 
 use super::causes::Symptom;
@@ -29,13 +29,7 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
         ),
         Cause::Failed if group.has_locked_markers() => {
             let severity = if group.age >= SLOW_HANDLER_MAX { Severity::Error } else { Severity::Warning };
-            let fix = format!(
-                "if the handler of {} should have finished by now, restart its process or end its database session, \
-                 and give its calls a timeout; if it needs this long, raise relay.publish_deadline_seconds; the relay \
-                 retries by itself",
-                event_types(group)
-            );
-            ("push-marker-locked", severity, fix)
+            ("push-marker-locked", severity, slow_handler_fix(group))
         }
         Cause::Failed | Cause::Held | Cause::OlderThanPurge => {
             let severity = if group.age >= GRACE { Severity::Error } else { Severity::Warning };
@@ -79,10 +73,22 @@ pub(super) fn failure_symptom(config: &Config, destination: &str, error: &str) -
     }
 }
 
+fn slow_handler_fix(group: &Group) -> String {
+    format!(
+        "if the handler of {} should have finished by now, restart its process or end its database session, and give \
+         its calls a timeout; if it needs this long, raise relay.publish_deadline_seconds, or a worker's timeout; the \
+         relay retries by itself",
+        event_types(group)
+    )
+}
+
 /// Returns the remedy for failing events. It is specific for pushes, and for events that reach no topic or queue.
 fn failure_fix(config: &Config, group: &Group) -> String {
     let target = group.target.as_deref().unwrap_or_default();
     if let [consumer] = push::consumers_at(config, target).as_slice() {
+        if is_call_timeout(&group.error) {
+            return slow_handler_fix(group);
+        }
         return format!(
             "fix the handler of {}, and the relay retries by itself, or at once after `consign retry {}`; {}",
             event_types(group),

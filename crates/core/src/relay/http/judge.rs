@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::answer::Ending;
+use crate::failure::reason::NO_RESPONSE;
 use crate::failure::{FailureReason, FailureVerdict};
 use crate::lease::{Pending, PublishId};
 use crate::outcome::{Outcome, UnknownReason};
@@ -122,7 +123,7 @@ impl CallFailure {
         let (cause, retry_after) = match unknown {
             UnknownReason::Inconclusive(answer) => (answer.clone(), None),
             UnknownReason::Answered { retry_after, .. } => (unknown.to_string(), *retry_after),
-            UnknownReason::ConfirmTimedOut => ("no response arrived before the deadline".into(), None),
+            UnknownReason::ConfirmTimedOut => (NO_RESPONSE.into(), None),
             UnknownReason::ConnectionLost(_) | UnknownReason::ChannelClosed(_) | UnknownReason::Abandoned => {
                 (unknown.to_string(), None)
             }

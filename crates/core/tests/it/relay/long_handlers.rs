@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::internal::{is_locked_marker, is_slow_handler};
+use consign_core::internal::{is_call_timeout, is_locked_marker, is_slow_handler};
 use consign_core::relay::{Command, Input};
 use consign_core::route::Limits;
 
@@ -115,6 +115,17 @@ fn a_late_success_is_recorded_at_once_and_only_a_longer_wait_is_a_problem() {
     system.run(seconds(11));
 
     assert_eq!((system.pending.len(), system.relays[0].totals().sent, system.called.len()), (0, 1, 1));
+}
+
+#[test]
+fn rows_behind_a_burst_of_timeouts_name_that_cause() {
+    let mut system = with_long_handlers(&["Mail"], seconds(20));
+    system.insert("Mail", 24);
+
+    system.run(seconds(18));
+
+    let errors: Vec<&str> = system.rows.iter().map(|row| row.last_error.as_str()).collect();
+    assert!(errors.iter().any(|error| is_call_timeout(error)), "{errors:?}");
 }
 
 #[test]
