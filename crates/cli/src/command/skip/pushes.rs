@@ -110,7 +110,8 @@ pub async fn skip_named(
         selection.check_failures()?;
         ensure!(
             selection.remaining() == 0,
-            "a relay is retrying the push: run the command again in a minute"
+            "a relay is retrying the push: run the command again in a minute. If the push keeps crashing its process, \
+             stop that process first"
         );
         ensure!(count > 0, "the push has ended in the meantime: `consign trace` shows its result");
     }

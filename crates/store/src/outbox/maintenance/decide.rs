@@ -59,7 +59,8 @@ const REPLAY: OperatorAction =
 const RETRY: OperatorAction =
     OperatorAction { eligible: Some(Flag::WAITING), file: EVENT_RETRY, action: "event_retry", error: None };
 
-/// Marks NEW events as DEAD, with `reason` as their last error. Returns the ids that no relay had claimed.
+/// Marks waiting events as DEAD, with `reason` as their last error, and returns their ids. That includes an event whose
+/// lease has expired, because no relay may be left to sweep it.
 pub async fn skip_events(
     outbox: &Outbox,
     ids: &[EventId],
@@ -67,7 +68,7 @@ pub async fn skip_events(
     audit: &Audit,
 ) -> Result<Vec<EventId>, StoreError> {
     let skip = OperatorAction {
-        eligible: Some(Flag::WAITING),
+        eligible: Some(Flag::WITHOUT_LEASE),
         file: EVENT_SKIP,
         action: "event_skip",
         error: Some(reason),

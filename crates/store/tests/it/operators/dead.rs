@@ -8,6 +8,7 @@ use consign_core::ports::{DeadDelivery, InboxStore, ParkReason};
 use consign_core::route::RouteTable;
 use consign_store::Inbox;
 use consign_store::destination::DestinationFilter;
+use consign_store::internal::skip_events;
 use consign_store::record::{DeadFilter, LIST_PAYLOAD_BYTES};
 
 use super::{ada, audits, message};
@@ -22,6 +23,7 @@ on_every_database!(
     a_dead_delivery_is_kept_whole_and_requeued_once,
     dead_deliveries_are_filtered,
     dead_events_are_listed_requeued_and_discarded,
+    only_a_valid_lease_keeps_an_event_from_being_skipped,
 );
 
 async fn dead(inbox: &Inbox, consumer: &str, id: &str, reason: &str) {
@@ -76,6 +78,27 @@ async fn dead_deliveries_are_filtered(place: Place) {
         let found = inbox.dead_deliveries(&filter).await.unwrap();
         assert_eq!(found.iter().map(|dead| dead.id).collect::<Vec<_>>(), ids, "{filter:?}");
     }
+}
+
+async fn only_a_valid_lease_keeps_an_event_from_being_skipped(place: Place) {
+    let site = Site::migrated(place).await;
+    let names = ["claimed", "expired", "new", "sent"];
+    site.insert_all(&names).await;
+    for (id, status, lease_end) in [
+        ("claimed", "SENDING", "'2037-01-01 00:00:00.000000'"),
+        ("expired", "SENDING", FIRST),
+        ("sent", "SENT", FIRST),
+    ] {
+        let changes = format!("status = '{status}', lease_token = 'token', locked_until = {lease_end}");
+        site.run(&format!("UPDATE outbox_event SET {changes} WHERE event_id = '{id}'")).await;
+    }
+    let ids = names.map(|name| EventId::new(name).unwrap());
+
+    let skipped = skip_events(&site.outbox().await, &ids, "poison", &ada()).await.unwrap();
+
+    assert_eq!(skipped, ids[1..3]);
+    let statuses = site.lines("SELECT status FROM outbox_event ORDER BY event_id").await;
+    assert_eq!(statuses, ["SENDING", "DEAD", "DEAD", "SENT"]);
 }
 
 async fn dead_events_are_listed_requeued_and_discarded(place: Place) {
