@@ -27,7 +27,8 @@ pub(super) fn classify(answer: &dyn DatabaseError) -> Option<StoreError> {
         // Lock timeout, statement timeout, serialization failure and deadlock.
         ("55P03" | "57014", _) | (_, "40") => StoreError::Contended(text),
         ("26000" | "42P05", _) => StoreError::Unavailable(format!(
-            "{text}: behind a pooler that does not support prepared statements, set pooled = true in [store]"
+            "{text}: behind a pooler that does not support prepared statements, set pooled = true in [store], or the \
+             environment variable CONSIGN__STORE__POOLED=true"
         )),
         ("25P02", _) => StoreError::Data(format!(
             "an earlier statement failed and aborted the transaction ({code}): return database errors from \
