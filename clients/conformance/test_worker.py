@@ -500,6 +500,19 @@ def test_move_to_the_printed_config_and_back_repeats_nothing(site: Site) -> None
 
 
 @everywhere
+@everywhere
+@pytest.mark.only_worker(language="python", database="postgres")
+def test_sys_exit_in_a_handler_is_logged_and_ends_no_other_handler(site: Site) -> None:
+    worker, job = start_with_running_handler(site)
+
+    site.emit("Other", exit=True)
+    site.until("the log of the exit", lambda: "SystemExit: 3" in worker.output)
+    site.release()
+
+    site.until("the effect of the running handler", site.effects, [job])
+    assert worker.process.poll() is None
+
+
 @pytest.mark.only_worker(library="django", database="postgres")
 def test_djangos_connections_are_kept_and_replaced_after_a_restart(site: Site) -> None:
     record_session = ["INSERT INTO effect (job) SELECT pg_backend_pid()"]

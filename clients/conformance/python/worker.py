@@ -30,6 +30,8 @@ def begin(job: Job) -> list[str]:
             file.write(f"{os.getpid()}\n")
     if "wait_for" in job:
         wait_for(job["wait_for"])
+    if job.get("exit"):
+        sys.exit(3)
     if job.get("reject"):
         raise Reject("rejected on request")
     return list(job.get("sql", []))

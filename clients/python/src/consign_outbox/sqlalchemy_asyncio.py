@@ -139,6 +139,8 @@ class Inbox(BaseInbox[Session]):
     async def _handle_push(self, *message: Any) -> Result:
         try:
             return await util.greenlet_spawn(self._handle, *message)
+        except SystemExit as error:  # it would stop the event loop, and every other handler with it
+            raise RuntimeError("the handler called sys.exit()") from error
         finally:
             if isinstance(self._sessions, async_scoped_session):
                 await self._sessions.remove()
