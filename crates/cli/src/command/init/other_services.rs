@@ -94,7 +94,7 @@ async fn compare(
     bail!(Usage(format!(
         "{conflict} Nothing was written, because two services that share an outbox get each other's events.\n\
          If the table belongs to this service, add --table {table}. {}",
-        OwnTable::propose(arguments, names, &records).advice(draft)?
+        OwnTable::propose(arguments, draft, table, names, &records).advice(draft)?
     )))
 }
 

@@ -1,4 +1,7 @@
 //! Builds the `consign init` command that gives a second service an outbox table of its own.
+//!
+//! The client packages write only to a table with the default name. So where the first service's outbox has that name and
+//! a separate schema, the second one gets a schema instead of another name.
 
 use std::fmt::Write;
 
@@ -6,7 +9,8 @@ use anyhow::Context;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, CommandFactory};
 use consign_core::internal::shell_option;
-use consign_operations::internal::RelayedTable;
+use consign_operations::internal::{GUIDES_SCHEMA, RelayedTable};
+use consign_store::mapping::{Identifier, OutboxMapping};
 
 use super::arguments::{Arguments, describes_existing_table};
 use super::draft::{Draft, folder};
@@ -17,14 +21,24 @@ const SERVICE_NAME_MAX: usize = 40;
 
 /// Names that no other service in the database has.
 pub struct OwnTable {
-    table: String,
+    /// A free name for a schema of this service.
+    schema: String,
+    /// `None` for the default name, in that schema.
+    table: Option<String>,
     /// The name of the consumer, for pushes.
     consumer: Option<String>,
 }
 
 impl OwnTable {
-    /// Derives the names from `--name`, or else from the config's folder. `names` lists the database's tables.
-    pub fn propose(arguments: &Arguments, names: &[String], records: &[RelayedTable]) -> Self {
+    /// Derives the names from `--name`, or else from the config's folder. `taken` is the other service's outbox, and
+    /// `names` lists the database's tables.
+    pub fn propose(
+        arguments: &Arguments,
+        draft: &Draft,
+        taken: &Identifier,
+        names: &[String],
+        records: &[RelayedTable],
+    ) -> Self {
         let in_folder = folder(&arguments.config.config).canonicalize().unwrap_or_default();
         let folder_name = in_folder.file_name().unwrap_or_default().to_string_lossy();
         let service = plain_name(arguments.name.as_deref().unwrap_or(&folder_name));
@@ -32,10 +46,22 @@ impl OwnTable {
         let has_table = |table: &str| names.iter().any(|name| name.rsplit('.').next() == Some(table));
         let has_consumer = |name: &str| records.iter().any(|record| record.push_consumers.contains(name));
         let consumer = arguments.name.as_ref().unwrap_or(&service);
+        let has_schema = |schema: &str| {
+            ["public", GUIDES_SCHEMA].contains(&schema)
+                || draft.written_schema.as_deref() == Some(schema)
+                || names.iter().any(|name| name.split_once('.').is_some_and(|(it, _)| it == schema))
+        };
+        let gets_schema = draft.written_schema.is_some() && taken.local() == OutboxMapping::TABLE;
         Self {
-            table: first_free(&format!("{service}_outbox"), has_table),
+            schema: first_free(&service, has_schema),
+            table: (!gets_schema).then(|| first_free(&format!("{service}_outbox"), has_table)),
             consumer: arguments.push_to.is_some().then(|| first_free(consumer, has_consumer)),
         }
+    }
+
+    /// Returns the schema that the command names.
+    fn written_schema<'a>(&'a self, draft: &'a Draft) -> Option<&'a String> {
+        if self.table.is_none() { Some(&self.schema) } else { draft.written_schema.as_ref() }
     }
 
     /// Returns the command, on a line of its own, and what the user must do besides.
@@ -45,10 +71,26 @@ impl OwnTable {
             writeln!(text, "Before that, set the variable {name} to {value}.")?;
         }
 
-        let schema = draft.written_schema.as_ref().map(|schema| format!("{schema}.")).unwrap_or_default();
-        write!(text, "Your service must then write its events to {schema}{}", self.table)?;
+        let schema = self.written_schema(draft).map(|schema| format!("{schema}.")).unwrap_or_default();
+        let table = self.table.as_deref().unwrap_or(OutboxMapping::TABLE);
+        write!(text, "Your service must then write its events to {schema}{table}")?;
         if let Some(consumer) = &self.consumer {
             write!(text, ", and its handler must deduplicate under the name {consumer:?}")?;
+        }
+
+        if self.table.is_none() {
+            write!(text, ". With a client package, pass the schema {:?} wherever you pass one", self.schema)?;
+        } else {
+            let instead = if draft.config()?.store.database.postgres_url().is_some() {
+                format!("a schema of its own instead, with the parameter schema={} in the URL", self.schema)
+            } else {
+                "a database of its own instead".to_owned()
+            };
+            write!(
+                text,
+                ".\nThe client packages write only to a table named {}. If your service uses one, give it {instead}",
+                OutboxMapping::TABLE
+            )?;
         }
         Ok(text + ".")
     }
@@ -56,8 +98,8 @@ impl OwnTable {
     /// Repeats the flags of this process, except those that the new ones replace.
     fn command(&self, draft: &Draft) -> anyhow::Result<String> {
         let added = [
-            ("schema", draft.written_schema.as_ref()),
-            ("table", Some(&self.table)),
+            ("schema", self.written_schema(draft)),
+            ("table", self.table.as_ref()),
             ("name", self.consumer.as_ref()),
         ];
         let added: Vec<(&str, &String)> = added.into_iter().filter_map(|(id, it)| Some((id, it?))).collect();
@@ -122,8 +164,6 @@ fn first_free(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
 
 #[cfg(test)]
 mod tests {
-    use consign_store::mapping::Identifier;
-
     use super::*;
 
     #[test]

@@ -50,6 +50,11 @@ impl<'d> Service<'d> {
     fn follow_refusal(&self, flags: &str) -> String {
         let refusal = self.init(flags, 2, &["a relay sends the events of", "no config"]);
         let command = refusal.lines().map(str::trim).find(|line| line.starts_with("consign init ")).unwrap();
+        assert_eq!(
+            refusal.contains("client packages write only to"),
+            command.contains("--table"),
+            "{refusal}"
+        );
         let (code, output) = self.shell(command);
         assert_eq!(code, 0, "{command}: {output}");
         output
@@ -57,7 +62,8 @@ impl<'d> Service<'d> {
 
     fn table(&self) -> String {
         let config: toml::Table = std::fs::read_to_string(&self.config).unwrap().parse().unwrap();
-        format!("{}{}", self.prefix, config["outbox"][0]["table"].as_str().unwrap())
+        let table = config["outbox"][0]["table"].as_str().unwrap();
+        format!("{}{}", self.prefix, table.trim_start_matches(self.prefix))
     }
 
     /// Adds a consumer that copies the events of a queue to the table `received`.
@@ -113,7 +119,7 @@ async fn each_service_gets_only_its_own_pushes(database: Database, schema: Optio
     let (users_handler, to_users) = start_handler().await;
     let schema_flag = schema.map(|prefix| format!("--schema {}", prefix.trim_end_matches('.')));
     orders.prefix = schema.unwrap_or_default();
-    users.prefix = orders.prefix;
+    users.prefix = if schema.is_some() { "users." } else { "" };
     orders.init(&format!("{to_orders} {}", schema_flag.unwrap_or_default()), 0, &[]);
     let _first = orders.start().await;
 
@@ -122,7 +128,9 @@ async fn each_service_gets_only_its_own_pushes(database: Database, schema: Optio
     orders.emit().await;
     users.emit().await;
 
-    assert_contains(&config, &["table = \"users_outbox\"", "name = \"users\""]);
+    // The client packages can write to another schema, but not to another name.
+    assert_eq!(users.table(), if schema.is_some() { "users.outbox_event" } else { "users_outbox" });
+    assert_contains(&config, &["name = \"users\""]);
     for (service, handler) in [(&orders, &orders_handler), (&users, &users_handler)] {
         let name = |body: Vec<u8>| {
             serde_json::from_slice::<serde_json::Value>(&body).unwrap()["name"].as_str().unwrap().to_owned()
