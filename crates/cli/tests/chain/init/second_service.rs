@@ -137,8 +137,12 @@ async fn each_service_gets_only_its_own_pushes(database: Database, schema: Optio
         };
         assert_eq!(handler.bodies(204).into_iter().map(name).collect::<BTreeSet<_>>(), service.event_names());
     }
-    // Handlers that shared their markers would otherwise take each other's events for duplicates.
-    assert!(orders_handler.ids().iter().all(|id| !users_handler.ids().contains(id)));
+    // Handlers must not take each other's events for duplicates, so they need their own markers or their own ids.
+    if schema.is_some() {
+        assert_eq!(deployment.number("SELECT COUNT(*) FROM users.consumed_operation").await, 0);
+    } else {
+        assert!(orders_handler.ids().iter().all(|id| !users_handler.ids().contains(id)));
+    }
 }
 
 async fn each_service_gets_only_its_own_messages(database: Database) {
