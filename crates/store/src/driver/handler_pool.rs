@@ -44,6 +44,8 @@ pub(super) struct HandlerPool<S: Server> {
     permits: Arc<Semaphore>,
     /// The pool through which consign's own work gives up a connection.
     own: Arc<FastPool<S>>,
+    /// Each caller that waits for sqlx to supply a connection holds a clone.
+    acquiring: Arc<()>,
     no_growth_until: Mutex<Instant>,
     /// Keeps the order of the handlers that wait for an open connection.
     queue: tokio::sync::Mutex<()>,
@@ -59,6 +61,7 @@ impl<S: Server> HandlerPool<S> {
             pool: build_pool(connector, connections, &upkeep),
             permits: Arc::new(Semaphore::new(connections as usize)),
             own: Arc::clone(own),
+            acquiring: Arc::default(),
             no_growth_until: Mutex::new(Instant::now()),
             queue: tokio::sync::Mutex::default(),
             upkeep: Arc::clone(&upkeep),
@@ -91,7 +94,7 @@ impl<S: Server> HandlerPool<S> {
                     Ok(connection) => return Ok((connection, permit)),
                     Err(error) if self.must_take_turns(&error) => {
                         self.own.login.log_refusal(&error);
-                        let needs_room = S::is_full(&error) && self.pool.size() == 0;
+                        let needs_room = S::is_full(&error) && self.open_connections() == 0;
                         timeout_error = error;
                         if needs_room && self.own.close_spare_connection().await {
                             *self.no_growth_until() = Instant::now();
@@ -108,6 +111,11 @@ impl<S: Server> HandlerPool<S> {
         acquired.unwrap_or(Err(timeout_error))
     }
 
+    /// Returns how many connections are certainly open. sqlx's size also counts each attempt to connect.
+    fn open_connections(&self) -> usize {
+        (self.pool.size() as usize).saturating_sub(Arc::strong_count(&self.acquiring) - 1)
+    }
+
     /// Returns whether the server is full, or may be full while the process has a connection.
     fn must_take_turns(&self, error: &sqlx::Error) -> bool {
         let has_connection = self.pool.size() > 0 || self.own.login.connections() > 0;
@@ -116,7 +124,7 @@ impl<S: Server> HandlerPool<S> {
 
     /// Returns true once for each time that a full server has left consign's own work with less than its share.
     fn claim_shortfall(&self) -> bool {
-        self.own.login.claim_shortfall(OWN_SHARE.min(self.pool.size() as usize))
+        self.own.login.claim_shortfall(OWN_SHARE.min(self.open_connections()))
     }
 
     /// Makes room for consign's own work.
@@ -153,6 +161,7 @@ impl<S: Server> HandlerPool<S> {
     }
 
     async fn reuse_or_connect(&self) -> sqlx::Result<PoolConnection<S::Sqlx>> {
+        let _acquiring = Arc::clone(&self.acquiring);
         let late_probe = async {
             sleep(PROBE_AFTER.min(self.connector.connect_timeout / 4)).await;
             match self.connector.probe().await {

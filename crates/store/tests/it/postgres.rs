@@ -2,6 +2,7 @@
 
 mod aborted_transactions;
 mod findings;
+mod full_server;
 mod inbox;
 mod operators;
 mod outbox;

@@ -159,6 +159,7 @@ impl<S: Server> HandlerPool<S> {
         }
 
         // sqlx connects only if no connection is idle. Hide the idle ones until it has begun.
+        let _acquiring = Arc::clone(&self.acquiring);
         let idle = self.take_idle();
         self.pool.set_connect_options(self.connector.current_address(working_ip));
         let (successor, ()) = join(self.pool.acquire(), async move { drop(idle) }).await;
