@@ -30,7 +30,7 @@ use consign_operations::external::{DeadQueue, dead_queues};
 use consign_operations::internal::{broker_part, queue_part};
 use consign_operations::push;
 use consign_operations::stuck::{self, Cause};
-use consign_store::internal::quiet_since;
+use consign_store::internal::{database_time, quiet_since};
 use consign_store::status::{OpenDeliveries, UnsentRows};
 use consign_store::{Inbox, Intake, OrderedOutbox, Outbox, SourceTable};
 use tokio::task::JoinSet;
@@ -542,11 +542,12 @@ async fn count_open(
     inbox: &Inbox,
     consumers: &[String],
 ) -> Result<Vec<Option<f64>>, StoreError> {
-    let open = match inbox.open_deliveries().await {
-        // `migrate` creates these tables only for a config with consumers.
-        Err(StoreError::Schema(_)) if !config.consumes() => return Ok(Vec::new()),
-        open => open?,
-    };
+    if !config.consumes() {
+        // `migrate` has not created the tables, but the readiness check still needs an answer from the database.
+        return database_time(inbox.database()).await.map(|_| Vec::new());
+    }
+
+    let open = inbox.open_deliveries().await?;
     let dead_pushes = match inbox.pushes() {
         Some(outbox) => push::count(config, outbox, "DEAD").await?.pushes,
         None => BTreeMap::new(),

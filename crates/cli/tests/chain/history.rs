@@ -132,17 +132,36 @@ async fn an_idle_poll_ignores_the_history_although_the_statistics_show_only_pend
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn healthy_work_rolls_no_transaction_back() {
-    const ROLLBACKS: &str = "SELECT xact_rollback FROM pg_stat_database WHERE datname = current_database()";
     for path in [Path::NewTable, Path::Pushes] {
         let shop = Shop::init(Database::Postgres, path).await;
-        shop.until_sessions_have_reported().await;
-        let before = shop.deployment.number(ROLLBACKS).await;
+        let before = shop.count_rollbacks().await;
 
         shop.deliver_and_verify().await;
 
-        shop.until_sessions_have_reported().await;
-        assert_eq!(shop.deployment.number(ROLLBACKS).await - before, 0, "{path:?}");
+        assert_eq!(shop.count_rollbacks().await, before, "{path:?}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_process_without_consumers_rolls_no_transaction_back() {
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    let init = ["init", "--database", &deployment.store_url(), "--broker", &deployment.broker.url(), "--yes"];
+    run_command(&init, &deployment.config).assert_success();
+    set_up(&deployment.config);
+    let shop = Shop {
+        deployment,
+        database: Database::Postgres,
+        path: Path::NewTable,
+        handler: Handler::start().await,
+    };
+    let before = shop.count_rollbacks().await;
+
+    let program = Child::monitored("run", &shop.deployment.config, &[]);
+    Client::of(&program).await.until("/", "Nothing needs attention").await;
+    drain(program).await;
+
+    assert_eq!(shop.count_rollbacks().await, before);
 }
 
 impl Shop {
@@ -319,6 +338,13 @@ impl Shop {
         let rows = self.rows_read().await - before;
         println!("{:?}, {:?}: {name} read {rows} rows", self.database, self.path);
         rows
+    }
+
+    async fn count_rollbacks(&self) -> i64 {
+        self.until_sessions_have_reported().await;
+        self.deployment
+            .number("SELECT xact_rollback FROM pg_stat_database WHERE datname = current_database()")
+            .await
     }
 
     /// A PostgreSQL session reports its counts at the latest when it ends.

@@ -15,12 +15,16 @@ use crate::site::inbox_on;
 async fn handlers_keep_their_only_connection_while_one_of_them_tries_to_open_another() {
     let scratch = TestDatabase::new().await;
     let role = format!("full_{}", uuid::Uuid::new_v4().simple());
-    scratch.run(&format!("CREATE ROLE {role} LOGIN PASSWORD 'word' CONNECTION LIMIT 2 IN ROLE postgres")).await;
-    let database = Database::open(&options(scratch.url().replacen("postgres@", &format!("{role}:word@"), 1))).unwrap();
+    scratch
+        .run(&format!("CREATE ROLE {role} LOGIN PASSWORD 'word' CONNECTION LIMIT 2 IN ROLE postgres"))
+        .await;
+    let database =
+        Database::open(&options(scratch.url().replacen("postgres@", &format!("{role}:word@"), 1))).unwrap();
     let own = consign_store::Database::from(database.clone());
     consign_store::Schema::new(own.clone()).with_markers(MarkerMapping::default()).apply().await.unwrap();
     let inbox = inbox_on(own.clone());
-    let handler = format!("SELECT pid FROM pg_stat_activity WHERE usename = '{role}' AND xact_start IS NOT NULL");
+    let handler =
+        format!("SELECT pid FROM pg_stat_activity WHERE usename = '{role}' AND xact_start IS NOT NULL");
     let first = inbox.begin().await.unwrap();
     let session = scratch.lines(&handler).await;
 
