@@ -2,18 +2,19 @@
 
 use consign_core::ports::{InboxStore, InboxTransaction};
 use consign_store::mapping::MarkerMapping;
-use consign_store::postgres::Database;
+use consign_store::postgres::{Database, Schema};
 use consign_testkit::postgres::TestDatabase;
 use consign_testkit::waiting::wait_until;
 use futures_util::future::join;
 
-use super::server::options;
+use super::server::{open, options};
 use crate::site::inbox_on;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn handlers_keep_their_only_connection_while_one_of_them_tries_to_open_another() {
     let scratch = TestDatabase::new().await;
+    Schema::new(open(&scratch)).with_markers(MarkerMapping::default()).apply().await.unwrap();
     let role = format!("full_{}", uuid::Uuid::new_v4().simple());
     scratch
         .run(&format!("CREATE ROLE {role} LOGIN PASSWORD 'word' CONNECTION LIMIT 2 IN ROLE postgres"))
@@ -21,7 +22,6 @@ async fn handlers_keep_their_only_connection_while_one_of_them_tries_to_open_ano
     let database =
         Database::open(&options(scratch.url().replacen("postgres@", &format!("{role}:word@"), 1))).unwrap();
     let own = consign_store::Database::from(database.clone());
-    consign_store::Schema::new(own.clone()).with_markers(MarkerMapping::default()).apply().await.unwrap();
     let inbox = inbox_on(own.clone());
     let handler =
         format!("SELECT pid FROM pg_stat_activity WHERE usename = '{role}' AND xact_start IS NOT NULL");
@@ -43,5 +43,5 @@ async fn handlers_keep_their_only_connection_while_one_of_them_tries_to_open_ano
     assert_eq!(scratch.lines(&handler).await, session);
     drop((second, third));
     database.close().await;
-    scratch.run(&format!("DROP OWNED BY {role}; DROP ROLE {role}")).await;
+    scratch.run(&format!("DROP ROLE {role}")).await;
 }
