@@ -38,10 +38,13 @@ async fn handlers_keep_their_only_connection_while_one_of_them_tries_to_open_ano
         () = wait_until("an attempt to connect", is_connecting) => {}
     }
     first.rollback().await.unwrap();
-    let third = inbox.begin().await.unwrap();
+    let next = tokio::select! {
+        third = inbox.begin() => third.unwrap(),
+        second = &mut second => second.unwrap(),
+    };
 
     assert_eq!(scratch.lines(&handler).await, session);
-    drop((second, third));
+    drop((second, next));
     database.close().await;
     scratch.run(&format!("DROP ROLE {role}")).await;
 }
