@@ -221,6 +221,13 @@ impl World {
                 let past_drain = self.slots[relay].drain_ends.is_some_and(|ends| self.log.now >= ends);
                 let lost = result == Some(PublishResult::Confirmed) && !past_drain;
                 require!(self.log, "I3", row, !lost, "a confirmed event was released for another publish");
+
+                // While a leader lets an unroutable row keep its place, other successes are no evidence against it.
+                if result == Some(PublishResult::Unroutable)
+                    && let Some(failures) = self.slots[relay].history.failures.get_mut(&number)
+                {
+                    failures.refused = None;
+                }
             }
             Transition::Dead { reason } => {
                 let judged = published || malformed;
