@@ -342,6 +342,9 @@ fn settings(draw: &mut Seeded, large: bool) -> RelaySettings {
         held_bytes: 800 + draw.index(6_000) * batch_rows as usize,
         lease: millis(lease),
         publish: PublishLimits { deadline: millis(deadline), margin: millis(margin) },
+        // Most leases here have a fifth of the default length, and so do these intervals.
+        poll_min: millis(5),
+        settle_linger: millis(50),
         // Idle polls test nothing, and would take most of a run's steps.
         poll_max: Duration::from_secs(1),
         sweep_rows: 1 + draw.below_u32(if large { 60 } else { 6 }),
