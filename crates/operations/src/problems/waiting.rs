@@ -89,6 +89,13 @@ fn failure_fix(config: &Config, group: &Group) -> String {
         if is_call_timeout(&group.error) {
             return slow_handler_fix(group);
         }
+        if FailureReason::parse(&group.error).root_cause().http_status() == Some(503) {
+            return format!(
+                "make the handler of {} available again, and the relay retries by itself; a worker answers 503 while \
+                 its earlier handlers are stuck, so restart it",
+                event_types(group)
+            );
+        }
         return format!(
             "fix the handler of {}, and the relay retries by itself, or at once after `consign retry {}`; {}",
             event_types(group),

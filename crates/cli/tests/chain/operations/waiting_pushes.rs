@@ -128,6 +128,22 @@ async fn skip_leaves_a_push_that_a_relay_has_claimed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn status_advises_a_restart_and_no_skip_if_the_handler_is_unavailable() {
+    let handler = Handler::start().await;
+    handler.set_gateway_status(Some(503));
+    let deployment = deploy(Database::Sqlite, Origin::Outbox, &handler).await;
+    deployment.insert_event("b-1", "Billed", "{}").await;
+    let program = Child::monitored("run", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, &WAITING.replace("500", "503"), 1).await;
+    drain(program).await;
+
+    let status = run_command(&["status"], &deployment.config).stdout;
+
+    assert_contains(&status, &["stuck,", "restart"]);
+    assert!(!status.contains("consign skip"), "{status}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn retry_sends_the_pushes_of_one_consumer() {
     for origin in [Origin::Outbox, Origin::SourceTable, Origin::Queue] {
         let handler = Handler::start().await;
