@@ -64,7 +64,6 @@ export function eventInsert(id: string, event: OutboxEvent, dialect: Dialect): [
   return [sql, Object.values(row)];
 }
 
-/** MySQL without strict mode would truncate a longer value. */
 /**
  * Returns a version 7 UUID (RFC 9562, section 5.7). Its time order keeps the writes to the outbox's primary
  * key on few pages.
@@ -75,6 +74,7 @@ export function newEventId(): string {
   return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;
 }
 
+/** MySQL without strict mode would truncate a longer value. */
 function text(name: string, value: Value | undefined, limit: number): string | null {
   if (value === undefined || value === null) return null;
   const characters = [...String(value)].length;
