@@ -146,7 +146,7 @@ impl Destination for Effects {
         // instead of asking the provider whether it was executed.
         if options.second_copy == SecondCopy::Harmless && options.lookup.is_none() {
             let pushes: Vec<_> = events.filter(|event| self.is_push(event)).collect();
-            self.first_pushes.prefetch(&pushes);
+            self.first_pushes.prefetch(&pushes, self.cutoff.as_ref());
         }
     }
 

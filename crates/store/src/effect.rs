@@ -25,6 +25,7 @@ mod first_push;
 pub(crate) mod follow_up;
 mod in_doubt;
 mod operators;
+pub(crate) mod record_lookup;
 pub(crate) mod results;
 pub(crate) mod tables;
 

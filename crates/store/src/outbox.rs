@@ -30,6 +30,7 @@ use futures_util::future::BoxFuture;
 use crate::driver::database::{Backend, Database, Purpose};
 use crate::driver::dialect::Dialect;
 use crate::driver::session::query;
+use crate::effect::record_lookup::RecordLookups;
 use crate::findings;
 use crate::operators::retention::Keeping;
 use crate::outbox::prepared::{ClaimOptions, Prepared};
@@ -101,6 +102,7 @@ struct OutboxState {
     labels_publications: AtomicBool,
     /// Whether the relay is known to have no HTTP destination, so that it needs no access to the tables of HTTP calls.
     makes_no_calls: AtomicBool,
+    record_lookups: RecordLookups,
     /// Set if this outbox has no table of its own, and only shows the rows of this source table to operators.
     view_of: Option<Intake>,
 }
@@ -166,6 +168,7 @@ impl<D: Backend> Outbox<D> {
             payload_bytes_max: AtomicU64::new(u64::MAX),
             labels_publications: AtomicBool::new(false),
             makes_no_calls: AtomicBool::new(false),
+            record_lookups: RecordLookups::new(database.clone().into()),
         };
         Self { backend: database, shared: Arc::new(shared), source_rows: None }
     }
@@ -276,6 +279,10 @@ impl<D: Backend> Outbox<D> {
         self.reset_if_stale(poll.await)
     }
 
+    pub(crate) fn record_lookups(&self) -> &RecordLookups {
+        &self.shared.record_lookups
+    }
+
     /// Runs `claim`, unless the last claims were empty and the query `poll` finds no row either. On SQLite
     /// every claim polls first, so that an idle relay does not lock the whole file.
     pub(crate) async fn unless_idle(
@@ -315,8 +322,7 @@ impl<D: Backend> OutboxStore for Outbox<D> {
 
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         let prepared = self.prepared().await?;
-        let bookmark = Arc::clone(&self.shared.bookmark);
-        let claiming = claim::claim(self.store(), Arc::clone(&prepared), bookmark, request);
+        let claiming = claim::claim(&self.shared, Arc::clone(&prepared), request);
         let result = self.unless_idle(&prepared.idle_poll, claiming).await;
         // Without its index, a claim on MySQL sorts whole payloads and can run out of sort memory. That is reported
         // as a schema error, so let the next claim sort without the payloads.

@@ -42,6 +42,7 @@ macro_rules! store_suite {
                 release_does_not_count_the_attempt,
                 dead_keeps_its_reason,
                 an_old_token_is_fenced_and_changes_nothing,
+                a_token_in_a_batch_is_valid_only_for_the_rows_of_its_claim,
                 a_late_settle_does_not_undo_a_later_one,
                 a_repeated_settle_is_already_applied,
                 a_repeated_settle_after_another_claim_is_fenced,

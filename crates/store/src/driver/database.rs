@@ -27,6 +27,7 @@ pub(crate) enum Purpose {
     /// A relay's claim of outbox rows.
     Claim,
     /// Like `Claim`, for frequent queries that follow an index without a sort, and may therefore keep their plans.
+    /// A search by id must not follow, unless the query has `@then_plan_anew`.
     OrderedRead,
     /// Work that needs no transaction, such as a poll. Where the dialect `autocommits`, any statements may run, and
     /// each commits by itself. Elsewhere, use it only for a query without parameters, which takes one round trip.

@@ -75,6 +75,8 @@ pub(crate) struct Definition {
     pub(crate) autocommits: bool,
     /// Whether a read without locks can tell that a row is not locked; see `@may_be_locked`.
     pub(crate) shows_row_locks: bool,
+    /// Whether an UPDATE also locks the rows that its subqueries read.
+    pub(crate) locks_subqueries: bool,
     /// Whether a DELETE is slow enough to postpone while an append-only table has a backlog. The relay then
     /// inserts one *receipt* row that lists the sent rows, and deletes them later.
     pub(crate) receipts: bool,

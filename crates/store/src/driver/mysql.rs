@@ -56,6 +56,7 @@ static DEFINITION: Definition = Definition {
     autocommits: true,
     shows_row_locks: false,
     // A DELETE is slower than a publish, so in a backlog the relay lists sent rows and deletes them later.
+    locks_subqueries: true,
     receipts: true,
 
     // Consumers.

@@ -57,6 +57,7 @@ static DEFINITION: Definition = Definition {
     returns_ids: true,
     autocommits: false,
     shows_row_locks: true,
+    locks_subqueries: false,
     receipts: false,
 
     // Consumers.

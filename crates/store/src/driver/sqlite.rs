@@ -58,6 +58,7 @@ static DEFINITION: Definition = Definition {
     returns_ids: false,
     autocommits: false,
     shows_row_locks: false,
+    locks_subqueries: true,
     receipts: false,
 
     // Consumers.

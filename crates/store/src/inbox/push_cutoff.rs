@@ -76,6 +76,13 @@ impl PushCutoff {
         let _ = self.cutoff_after(event).await;
     }
 
+    /// Like [`Self::prefetch`], before the event is known. A shard's young events need no cut-off, so it reads none.
+    pub(crate) async fn refresh(&self) {
+        if self.shard.is_none() {
+            let _ = self.read_cutoff().await;
+        }
+    }
+
     /// Lets the event pass the current cut-off, and any later one up to the time of this release. The release is
     /// stored, so that it also covers the push's retries.
     pub async fn release(&self, event: &Event) -> Result<(), StoreError> {

@@ -7,6 +7,7 @@
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 
+use crate::driver::database::Purpose;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::effect::tables::MigrationCache;
@@ -28,6 +29,9 @@ use crate::table::mapping::{Names, OUTBOX_REQUIRED, OutboxMapping, Statuses};
 
 /// The column that reserves space for the values that relays add to a row; see `create_outbox_event.sql`.
 pub(crate) const PADDING_COLUMN: &str = "consign_room";
+
+/// The columns of the index from which claims read.
+const PENDING_INDEX: [&str; 3] = ["status", "available_at", "event_id"];
 
 /// The definition of an outbox table, and the statements rendered for it.
 #[derive(Debug)]
@@ -54,12 +58,18 @@ pub(crate) struct Prepared {
     /// Whether `claim_select` and `claim_resume` also return small payloads. Otherwise `claim_read` fetches them
     /// all.
     pub(crate) claims_whole: bool,
+    /// Lets those two queries keep their plans if an index has their order, which suits a table of any size.
+    pub(crate) claim_purpose: Purpose,
     /// Whether claimed events get a label that lets a deduplicating broker tell a replay from a retry; see
     /// `relay/claim.rs`.
     pub(crate) labels_publications: bool,
     pub(crate) claim_mark: Sql,
+    /// Like `claim_mark`, but changes no row while the outbox has a leader. `None` if that check would lock the lease.
+    pub(crate) claim_mark_without_leader: Option<Sql>,
     pub(crate) claim_read: Sql,
     pub(crate) settle_sent: Sql,
+    /// Like `settle_sent`, for the rows of several claims. `None` if sent rows are deleted.
+    pub(crate) settle_sent_mixed: Option<Sql>,
     pub(crate) settle_retry: Sql,
     pub(crate) settle_release: Sql,
     pub(crate) settle_postpone: Sql,
@@ -164,6 +174,7 @@ impl Prepared {
             // Reading rows whole saves a round trip, which SQLite (`locks_all`) does not have.
             !dialect.locks_all
         };
+        let has_pending_index = index_on(session, mapping, &PENDING_INDEX).await?.is_some();
         let is_view = catalog::is_view(session, mapping.table()).await?;
         let labels_publications = options.labels_publications && shape.records_replays();
         let order_index = OrderIndex::read(session, mapping, &shape).await?;
@@ -191,10 +202,16 @@ impl Prepared {
             claim_select: text(sql::CLAIM_SELECT),
             claim_resume: text(sql::CLAIM_RESUME),
             claims_whole,
+            claim_purpose: if has_pending_index { Purpose::OrderedRead } else { Purpose::Claim },
             labels_publications,
             claim_mark: text(sql::CLAIM_MARK),
+            claim_mark_without_leader: (!dialect.locks_subqueries).then(|| {
+                let flags = table_flags.iter().copied().chain([(Flag::WITHOUT_LEADER, true)]);
+                Sql::with_flags(dialect, sql::CLAIM_MARK, names, &shape, flags)
+            }),
             claim_read: text(sql::CLAIM_READ),
             settle_sent: text(if deletes_sent { sql::SETTLE_DELETE } else { sql::SETTLE_SENT }),
+            settle_sent_mixed: (!deletes_sent).then(|| text(sql::SETTLE_SENT_MIXED)),
             settle_retry: text(sql::SETTLE_RETRY),
             settle_release: text(sql::SETTLE_RELEASE),
             settle_postpone: text(sql::SETTLE_POSTPONE),
@@ -300,6 +317,6 @@ async fn reads_in_index_order(
     {
         return Ok(false);
     }
-    let found = index_on(session, mapping, &["status", "available_at", "event_id"]).await?;
+    let found = index_on(session, mapping, &PENDING_INDEX).await?;
     Ok(found.is_some_and(|name| name.eq_ignore_ascii_case("idx_pending")))
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use consign_conformance::store::request::{claim, settle};
+use consign_conformance::store::settlement::sent;
 use consign_conformance::waiting::eventually;
 use consign_core::settle::Settled;
 use consign_store::mapping::OutboxMapping;
@@ -16,7 +17,9 @@ use crate::site::{Place, Site, outbox_on};
 on!(mysql, postgres:
     reading_the_layout_of_an_outbox_takes_few_round_trips,
     postponing_events_with_different_delays_takes_few_round_trips,
+    settling_the_events_of_many_small_claims_takes_few_round_trips,
 );
+on!(postgres: a_claim_takes_four_round_trips);
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
@@ -79,4 +82,36 @@ async fn postponing_events_with_different_delays_takes_few_round_trips(place: Pl
 
     let count = proxy.round_trips() - before;
     assert!((1..=20).contains(&count), "{count}");
+}
+
+async fn settling_the_events_of_many_small_claims_takes_few_round_trips(place: Place) {
+    let site = Site::migrated(place).await;
+    let (proxy, open) = site.behind_proxy().await;
+    let outbox = outbox_on(open(1));
+    let mut claims = Vec::new();
+    for id in 0..40 {
+        site.insert(&format!("e{id}")).await;
+        claims.extend(claim(&outbox, 1).await.claims);
+    }
+    let before = proxy.round_trips();
+
+    assert_eq!(settle(&outbox, claims.into_iter().map(sent).collect()).await, [Settled::Applied; 40]);
+
+    let count = proxy.round_trips() - before;
+    assert!((1..=20).contains(&count), "{count}");
+    assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'").await, 40);
+}
+
+async fn a_claim_takes_four_round_trips(place: Place) {
+    let site = Site::migrated(place).await;
+    let (proxy, open) = site.behind_proxy().await;
+    let outbox = outbox_on(open(1));
+
+    // The first claims prepare their statements, and some later ones read their rows back.
+    let claims_quickly = || async {
+        site.run("INSERT INTO outbox_event (event_id, event_type) VALUES (gen_random_uuid(), 'T')").await;
+        let before = proxy.round_trips();
+        claim(&outbox, 9).await.claims.len() == 1 && proxy.round_trips() - before == 4
+    };
+    eventually(PATIENCE, claims_quickly).await;
 }

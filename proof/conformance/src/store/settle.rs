@@ -118,6 +118,23 @@ pub async fn an_old_token_is_fenced_and_changes_nothing<F: StoreFixture>(kind: F
     }
 }
 
+/// A store may settle the rows of several claims with one statement.
+pub async fn a_token_in_a_batch_is_valid_only_for_the_rows_of_its_claim<F: StoreFixture>(kind: F::Kind) {
+    let (fixture, old) = with_one_claim::<F>(kind).await;
+    fixture.insert(NewRow::new("other")).await.unwrap();
+    fixture.expire_lease("event").await;
+    super::sweep::sweep(&fixture.store(), 10, Duration::ZERO).await;
+    fixture.make_due("event").await;
+    let mut current = claim(&fixture.store(), 2).await.claims;
+    current.sort_by(|one, other| one.event().id.cmp(&other.event().id));
+    let [event, other] = current.try_into().expect("both rows are due");
+
+    let answers = settle(&fixture.store(), vec![sent(old), sent(other)]).await;
+
+    assert_eq!(answers, [Settled::Fenced, Settled::Applied]);
+    assert_eq!(settle(&fixture.store(), vec![sent(event)]).await, [Settled::Applied]);
+}
+
 /// A late settle must not overwrite the result of a newer claim (`Particular/ServiceControl#5812`).
 pub async fn a_late_settle_does_not_undo_a_later_one<F: StoreFixture>(kind: F::Kind) {
     let (fixture, old) = with_one_claim::<F>(kind).await;

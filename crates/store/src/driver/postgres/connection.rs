@@ -9,8 +9,8 @@
 
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use consign_core::finding::Finding;
@@ -53,7 +53,7 @@ const TIMEOUTS: &str = "SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeo
 /// and the planner would then scan a whole backlog or all markers. The statements of handlers are not affected.
 pub(super) const NO_SCANS: &str = "SET LOCAL enable_seqscan = off";
 
-/// Follows BEGIN as a separate statement, because a proxy may send `BEGIN READ ONLY` to a replica.
+/// Is a statement of its own, so that a proxy that routes by the form of BEGIN treats all of consign's transactions alike.
 const READ_ONLY: &str = "SET TRANSACTION READ ONLY";
 
 /// Makes the server plan each claim and settle anew. While the table is empty, a search by id may use any index
@@ -63,6 +63,8 @@ const RELAY_PLANS: &str = "SET LOCAL enable_bitmapscan = off; SET LOCAL plan_cac
 /// Makes the server plan a query once. Without sorts, only the index with the query's order is left to choose, whatever
 /// the statistics say at that time.
 const KEPT_PLANS: &str = "SET LOCAL enable_sort = off; SET LOCAL plan_cache_mode = force_generic_plan";
+
+const IS_ON_LINUX: &str = "version() LIKE '%linux%'";
 
 /// CREATE SCHEMA IF NOT EXISTS would need the privilege to create schemas even if this one exists.
 const CREATE_SCHEMA: &str = "DO $$ BEGIN IF current_schema() IS NULL THEN \
@@ -91,16 +93,33 @@ pub(super) struct Sessions {
     begin: String,
     /// The same for a transaction that must not write.
     pub(super) begin_read: String,
-    /// The same for claims and settles, with `RELAY_PLANS` and `send_limit`.
-    begin_relay: String,
-    /// Like `begin_relay`, with `KEPT_PLANS`.
-    begin_ordered_read: String,
+    /// The same for claims and settles, on Linux.
+    relay_scripts: RelayScripts,
+    /// Those scripts for other servers, and until the first connection has shown the server's system.
+    portable_relay_scripts: RelayScripts,
+    is_on_linux: Arc<OnceLock<bool>>,
     /// The script that begins a transaction with a handler, whose statements keep the usual query plans.
     begin_handler: String,
     /// The settings that precede a query outside a transaction, in the same message.
     pub(super) before_poll: String,
     /// Whether a COMMIT has timed out, so that its session may still exist on the server.
     abandoned_commit: Arc<AtomicBool>,
+}
+
+/// The scripts that begin the transactions of a relay.
+#[derive(Clone)]
+struct RelayScripts {
+    with_new_plans: String,
+    with_kept_plans: String,
+}
+
+impl RelayScripts {
+    fn new(begin: &str, send_limit: &str) -> Self {
+        Self {
+            with_new_plans: format!("{begin}; {RELAY_PLANS}; {send_limit}"),
+            with_kept_plans: format!("{begin}; {KEPT_PLANS}; {send_limit}"),
+        }
+    }
 }
 
 impl fmt::Debug for Database {
@@ -183,8 +202,9 @@ impl Database {
         let begin = format!("{base}; {NO_SCANS}; {}", idle_limit(unit_timeout));
         let password = options.password.clone();
         let sessions = Sessions {
-            begin_relay: format!("{begin}; {RELAY_PLANS}; {}", send_limit(unit_timeout)),
-            begin_ordered_read: format!("{begin}; {KEPT_PLANS}; {}", send_limit(unit_timeout)),
+            relay_scripts: RelayScripts::new(&begin, &send_limit(unit_timeout)),
+            portable_relay_scripts: RelayScripts::new(&begin, &send_limit_if_on_linux(unit_timeout)),
+            is_on_linux: Arc::default(),
             begin_read: format!("{begin}; {READ_ONLY}"),
             begin_handler: base,
             before_poll: format!("{common}; {NO_SCANS}"),
@@ -237,13 +257,15 @@ fn idle_limit(limit: Duration) -> String {
 }
 
 /// Like [`idle_limit`], for a client that stops reading a large result. Its session is not idle, and a statement
-/// timeout does not interrupt a blocked write (`ProcessClientWriteInterrupt` in postgres.c). Servers on other
-/// systems than Linux lack the socket option, and would log that in each transaction.
+/// timeout does not interrupt a blocked write (`ProcessClientWriteInterrupt` in postgres.c).
 fn send_limit(limit: Duration) -> String {
-    format!(
-        "SELECT set_config('tcp_user_timeout', '{}', TRUE) WHERE version() LIKE '%linux%'",
-        limit_millis(limit)
-    )
+    format!("SET LOCAL tcp_user_timeout = {}", limit_millis(limit))
+}
+
+/// Servers on other systems lack the socket option of [`send_limit`], and would log that in each transaction. This
+/// query costs the server more than all other statements of its script together.
+fn send_limit_if_on_linux(limit: Duration) -> String {
+    format!("SELECT set_config('tcp_user_timeout', '{}', TRUE) WHERE {IS_ON_LINUX}", limit_millis(limit))
 }
 
 fn limit_millis(limit: Duration) -> u128 {
@@ -289,7 +311,7 @@ impl Server for Sessions {
         Session::new(Link { connection, sessions: self, reading: purpose.is_none(), is_poll })
     }
 
-    /// Checks the server's version. After a COMMIT has timed out, also refuses the connection while commits wait
+    /// Checks the server's version, and once its system. After a COMMIT has timed out, also refuses the connection while commits wait
     /// for a synchronous standby.
     ///
     /// Such a commit keeps its session on the server after consign has closed the socket. If the pools kept
@@ -301,6 +323,11 @@ impl Server for Sessions {
                 let major_version = number / 10_000;
                 MINIMUM.check(&major_version.to_string());
             }
+            if self.is_on_linux.get().is_none() {
+                let select = raw_sql(AssertSqlSafe(format!("SELECT 1 WHERE {IS_ON_LINUX}")));
+                let _ = self.is_on_linux.set(!select.fetch_all(&mut *connection).await?.is_empty());
+            }
+
             if !self.abandoned_commit.load(Ordering::Relaxed) {
                 return Ok(());
             }
@@ -326,10 +353,12 @@ impl Server for Sessions {
 
     /// Returns the script that begins a transaction, if the work needs one. Read-only work has no `purpose`.
     fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
+        let is_on_linux = self.is_on_linux.get() == Some(&true);
+        let relay = if is_on_linux { &self.relay_scripts } else { &self.portable_relay_scripts };
         match purpose {
             Some(Purpose::Autocommit) => None,
-            Some(Purpose::Claim | Purpose::Settle) => Some(&self.begin_relay),
-            Some(Purpose::OrderedRead) => Some(&self.begin_ordered_read),
+            Some(Purpose::Claim | Purpose::Settle) => Some(&relay.with_new_plans),
+            Some(Purpose::OrderedRead) => Some(&relay.with_kept_plans),
             Some(Purpose::General) => Some(&self.begin),
             None => Some(&self.begin_read),
         }

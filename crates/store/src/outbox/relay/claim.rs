@@ -22,9 +22,9 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
-use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::outbox::OutboxState;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::bookmark::{Bookmark, ClaimPosition};
 use crate::outbox::relay::duplicate_ids;
@@ -38,25 +38,23 @@ use crate::statement::rendered::Sql;
 pub(crate) const SUSPECT_ATTEMPTS: i64 = 2;
 
 /// Runs a claim in one transaction, and returns its rows only after COMMIT.
-pub(crate) fn claim(
-    database: &Database,
+pub(in crate::outbox) fn claim(
+    outbox: &Arc<OutboxState>,
     prepared: Arc<Prepared>,
-    bookmark: Arc<Bookmark>,
     request: ClaimRequest,
 ) -> BoxFuture<'_, Result<Claimed, StoreError>> {
     Box::pin(async move {
         let request = Arc::new(request);
         let transaction = |skipped: SkippedIds| {
             let request = Arc::clone(&request);
-            let bookmark = Arc::clone(&bookmark);
+            let state = Arc::clone(outbox);
             let table = Arc::clone(&prepared);
-            let to_reset = Arc::clone(&bookmark);
-            let claiming = database.transact(Purpose::Claim, move |session| {
-                async move { claim_in(session, &table, &bookmark, &skipped, &request).await }.boxed()
+            let claiming = outbox.database.transact(prepared.claim_purpose, move |session| {
+                async move { claim_in(session, &state, &table, &skipped, &request).await }.boxed()
             });
             // The transaction moves the bookmark before it commits, so after a failure the bookmark may be past
             // rows that are still due.
-            async move { claiming.await.inspect_err(|_| to_reset.clear()) }
+            async move { claiming.await.inspect_err(|_| outbox.bookmark.clear()) }
         };
         prepared.rejected_rows.run_without_rejected(transaction).await
     })
@@ -65,11 +63,12 @@ pub(crate) fn claim(
 /// Runs the claim's statements. `skipped` has the ids of rows whose update the database rejected earlier.
 async fn claim_in(
     session: &mut Session<'_>,
-    prepared: &Prepared,
-    bookmark: &Bookmark,
+    outbox: &OutboxState,
+    prepared: &Arc<Prepared>,
     skipped: &BTreeSet<String>,
     request: &ClaimRequest,
 ) -> Result<Claimed, UnitError> {
+    let OutboxState { bookmark, record_lookups, .. } = outbox;
     let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
     let texts = [&prepared.claim_select, &prepared.claim_resume];
     let found = find(session, prepared, texts, bookmark, |text| query(text).set("limit", limit)).await?;
@@ -96,8 +95,12 @@ async fn claim_in(
 
     failpoint::pass("claim.after_select");
     let ids = due.iter().map(|row| row.id.clone()).collect::<Vec<_>>();
+    let lookup = record_lookups.start_early(prepared, &ids);
     mark(session, prepared, request, &ids, None).await?;
     let claimed = into_claims(session, prepared, request, due, false).await?;
+    if let Some(lookup) = lookup {
+        record_lookups.keep_early(lookup, &claimed.claims);
+    }
     Ok(Claimed { more, deferred, ..claimed })
 }
 
@@ -231,13 +234,8 @@ pub(crate) async fn mark(
     ids: &[String],
     leader_token: Option<u128>,
 ) -> Result<(), UnitError> {
-    if let Some(leader_lease) = prepared.leader_lease.as_ref().filter(|_| !ids.is_empty()) {
-        leader_lease.admit(session, leader_token).await?;
-    }
-    prepared
-        .rejected_rows
-        .change(&MarkSending { prepared, request, token: &request.token().to_hex() }, session, ids)
-        .await
+    let update = MarkSending { prepared, request, token: &request.token().to_hex(), leader_token };
+    prepared.rejected_rows.change(&update, session, ids).await
 }
 
 /// The update that marks rows SENDING.
@@ -245,6 +243,31 @@ struct MarkSending<'a> {
     prepared: &'a Prepared,
     request: &'a ClaimRequest,
     token: &'a str,
+    leader_token: Option<u128>,
+}
+
+impl MarkSending<'_> {
+    /// Checks the leader's lease, runs the update, and returns the number of changed rows.
+    async fn run(&self, session: &mut Session<'_>, ids: &[String]) -> Result<u64, UnitError> {
+        let Prepared { leader_lease, claim_mark, claim_mark_without_leader, .. } = self.prepared;
+        let update = |text| {
+            query(text)
+                .list("ids", self.prepared.ids.bind_all(ids.iter().map(String::as_str)))
+                .set("token", self.token)
+                .set("lease", micros(self.request.length))
+        };
+
+        if let Some(lease) = leader_lease {
+            if let (Some(text), None) = (claim_mark_without_leader, self.leader_token) {
+                let changed = lease.with_names(update(text)).execute(session).await?;
+                if changed > 0 {
+                    return Ok(changed);
+                }
+            }
+            lease.admit(session, self.leader_token).await?;
+        }
+        Ok(update(claim_mark).execute(session).await?)
+    }
 }
 
 impl RowUpdate for MarkSending<'_> {
@@ -253,10 +276,7 @@ impl RowUpdate for MarkSending<'_> {
     }
 
     async fn apply(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
-        let update = query(&self.prepared.claim_mark)
-            .list("ids", self.prepared.ids.bind_all(ids.iter().map(String::as_str)));
-        let update = update.set("token", self.token).set("lease", micros(self.request.length));
-        check_count("the claim", update.execute(session).await?, ids.len())?;
+        check_count("the claim", self.run(session, ids).await?, ids.len())?;
         // Occasionally verify that the update took effect, because a trigger could have undone it.
         if self.prepared.claim_read_back.is_due() {
             let rows =

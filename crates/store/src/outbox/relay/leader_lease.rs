@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
-use crate::driver::session::{Session, query};
+use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::relay::settling::micros;
 use crate::sql::{OWNER_CHANGE, OWNER_COPY, OWNER_INSERT, OWNER_SELECT};
@@ -60,16 +60,16 @@ impl LeaderLease {
         }))
     }
 
+    /// Sets the two names under which a statement finds the lease.
+    pub(super) fn with_names(&self, statement: Query) -> Query {
+        statement.set("outbox", &self.outbox).set("spelled", &self.configured_name)
+    }
+
     /// Reads the current lease. The row under the configured name counts only if it alone is live.
     pub(in crate::outbox) async fn lease(&self, session: &mut Session<'_>) -> Result<LeaseRow, UnitError> {
         let mut own = LeaseRow::default();
         let mut copy = LeaseRow::default();
-        for row in query(&self.select)
-            .set("outbox", &self.outbox)
-            .set("spelled", &self.configured_name)
-            .fetch_all(session)
-            .await?
-        {
+        for row in self.with_names(query(&self.select)).fetch_all(session).await? {
             let lease = if row.get::<String>("outbox")? == self.outbox { &mut own } else { &mut copy };
             *lease = LeaseRow { relay: row.get("relay")?, token: row.get("token")?, live: row.get("live")? };
         }

@@ -1,7 +1,7 @@
 //! Settles claimed rows: records the result of each publish under its lease token, many rows per statement.
 //!
 //! An [`Order`] is the change that one settlement asks for. Orders with the same token and change share one
-//! UPDATE, and so do small groups that differ only in their delay. There are two paths:
+//! UPDATE, and so do small groups that differ only in their delay, or that become SENT. There are two paths:
 //!
 //! - The fast path runs the UPDATEs at once, and only checks their row counts.
 //! - The slow path locks and inspects each row first. It runs if the fast path failed, or if the batch is a
@@ -30,6 +30,7 @@ use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::rejected_rows::{NO_ROW, caused_by_rows, check_count, is_rejection};
 use crate::outbox::relay::settling::{
     BatchSelection, Change, Groups, Order, Postponement, groups, take_postponements,
+    take_sent_of_small_claims,
 };
 use crate::statement::lists;
 use crate::statement::rendered::Sql;
@@ -194,6 +195,21 @@ async fn update_groups(
             run_update(session, probe, build_postponement(prepared, &postponement, rows), rows.len()).await?;
         }
     }
+
+    if let Some(text) = &prepared.settle_sent_mixed {
+        let sent = take_sent_of_small_claims(&mut groups);
+        for (token, ids) in &sent {
+            prepared.log.log_settled(session, token, &Change::Sent, ids).await?;
+        }
+        let mut rows: Vec<_> =
+            sent.iter().flat_map(|(token, ids)| ids.iter().map(|id| (*id, *token))).collect();
+        rows.sort_unstable();
+        for rows in lists(&rows) {
+            let probe = probe.then(|| build_mixed_update(prepared, text, &[(NO_ROW, rows[0].1)]));
+            run_update(session, probe, build_mixed_update(prepared, text, rows), rows.len()).await?;
+        }
+    }
+
     for ((token, change), ids) in groups {
         let ids = ids.into_iter().collect::<Vec<_>>();
         prepared.log.log_settled(session, token, change, &ids).await?;
@@ -227,6 +243,14 @@ fn build_postponement(prepared: &Prepared, postponement: &Postponement<'_>, rows
         .list("delays", rows.iter().map(|(_, delay)| *delay))
         .set("error", prepared.last_error(postponement.why))
         .set("token", postponement.token)
+}
+
+/// Builds the UPDATE that marks `rows` as SENT, each of which is an id with its lease token.
+fn build_mixed_update(prepared: &Prepared, text: &Sql, rows: &[(&str, &str)]) -> Query {
+    let update = prepared.log.attempt_query(text);
+    update
+        .list("ids", prepared.ids.bind_all(rows.iter().map(|(id, _)| *id)))
+        .list("tokens", rows.iter().map(|(_, token)| *token))
 }
 
 /// Builds the UPDATE that applies `change` to the rows with these ids and this lease token.

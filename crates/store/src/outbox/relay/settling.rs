@@ -8,6 +8,9 @@ use std::time::Duration;
 
 use consign_core::settle::{SettleBatch, Settlement, SweepRequest, Transition, Trial};
 
+/// A larger group is worth a statement of its own, which is cheaper for each row.
+const GROUP_ROWS_MAX: usize = 16;
+
 /// The update that a settlement makes. One statement settles all rows with the same update and lease token.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
@@ -114,9 +117,6 @@ pub(crate) struct Postponement<'a> {
 /// Removes the small groups of untried rows that differ only in their delay, and returns them merged. A slow endpoint's
 /// backlog has hundreds of such groups. Rounding the delays instead would reorder its events or leave the endpoint idle.
 pub(crate) fn take_postponements<'a>(groups: &mut Groups<'a>) -> Vec<Postponement<'a>> {
-    /// A larger group is worth a statement of its own, which is cheaper for each row.
-    const GROUP_ROWS_MAX: usize = 16;
-
     let mut alike = BTreeMap::<(&str, &str), Vec<(&Change, i64)>>::new();
     for (&(token, change), ids) in &*groups {
         if let Change::Release { trial: Trial::Untried, delay_micros, why } = change
@@ -138,6 +138,17 @@ pub(crate) fn take_postponements<'a>(groups: &mut Groups<'a>) -> Vec<Postponemen
         postponements.push(Postponement { token, why, rows });
     }
     postponements
+}
+
+/// Removes the small groups of rows that become SENT, if there are several, and returns their lease tokens and ids.
+pub(crate) fn take_sent_of_small_claims<'a>(groups: &mut Groups<'a>) -> Vec<(&'a str, Vec<&'a str>)> {
+    let is_small =
+        |change: &Change, ids: &BTreeSet<&str>| *change == Change::Sent && ids.len() <= GROUP_ROWS_MAX;
+    if groups.iter().filter(|((_, change), ids)| is_small(change, ids)).count() < 2 {
+        return Vec::new();
+    }
+    let small = groups.extract_if(.., |(_, change), ids| is_small(change, ids));
+    small.map(|((token, _), ids)| (token, ids.into_iter().collect())).collect()
 }
 
 fn target_status(to: &Transition) -> Destined {

@@ -40,6 +40,10 @@ due."event_id" AS event_id,
 -- @define recheck(condition)
 {condition}
 
+-- Ends the WHERE clause of a claim's first query. That query may keep its plan, but the searches by id that follow must not.
+
+-- @define then_plan_anew
+
 -- The rows of :ids that the claim with :token still holds.
 
 -- @define is_held

@@ -2,7 +2,8 @@
 -- Locks: rows by id ascending; they are already locked.
 -- Index: the key on the id.
 -- Guards: `status` = 'NEW'; the caller rolls back unless every listed row changed. With `unclaimed` (exclusive mode), the
---   leader read the rows in an earlier transaction, so their checksums must be unchanged too.
+--   leader read the rows in an earlier transaction, so their checksums must be unchanged too. `without_leader` saves the round
+--   trip of owner_select.sql in the usual case that no relay has the leader's lease.
 -- Why: without a `sent_at`, the retry of a row that was reset by hand would have the label of its first publication, and a FIFO
 --   queue would drop it. That assignment precedes `attempts`, because MySQL assigns from left to right.
 UPDATE "outbox_event" @use_id_key
@@ -16,4 +17,6 @@ SET "status" = 'SENDING',
 WHERE "event_id" IN (:ids)
     AND @recheck("status" = 'NEW') -- ? !unclaimed
 -- ? unclaimed: AND @is_unchanged
+-- ? without_leader: AND NOT EXISTS (SELECT 1 FROM "consign_partition" AS leader WHERE leader."outbox" IN (:outbox, :spelled)
+-- ? without_leader:     AND leader."partition_count" = 0 AND leader."partition_number" = 0 AND leader."lease_until" > @now)
 ;

@@ -6,7 +6,7 @@
 --   them, a claim took MySQL 24 ms and 60 ms instead of 1.5 ms (handler counters do not show this).
 SELECT @index_hint(due, "idx_pending") @claim_columns
 FROM "outbox_event" AS due @ignore_order_index
-WHERE @is_due_from_bookmark
+WHERE @is_due_from_bookmark @then_plan_anew
 ORDER BY due."status", due."available_at", due."event_id"
 LIMIT :limit
 @skip_locked;

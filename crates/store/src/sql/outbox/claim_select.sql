@@ -5,7 +5,7 @@
 -- Guards: SKIP LOCKED, so that relays and operators never wait for each other.
 SELECT @index_hint(due, "idx_pending") @claim_columns
 FROM "outbox_event" AS due @ignore_order_index
-WHERE @is_due
+WHERE @is_due @then_plan_anew
 ORDER BY due."available_at", due."event_id"
 LIMIT :limit
 @skip_locked;

@@ -13,14 +13,16 @@ use consign_store::retention::OnSent::Keep;
 use consign_testkit::waiting::wait_for;
 
 use super::calls::{NO_ANSWER, Scripted, call, claim, create, done, migrate, settle, write};
-use crate::site::{Place, Site};
+use crate::site::{Place, Site, outbox_on};
 
 on_every_database!(
     an_accepted_first_push_writes_only_its_result,
     a_failed_first_push_leaves_its_in_doubt_record,
     an_id_with_any_record_is_not_a_first_push,
+    a_lookup_that_begins_during_a_claim_serves_only_that_claim,
     beside_another_outbox_only_a_stored_push_with_an_unused_id_skips_its_record,
 );
+on!(postgres: after_a_claim_with_pushes_the_next_claim_starts_their_lookup);
 on!(sqlite: a_slow_first_push_is_recorded_before_its_response);
 on!(sqlite: a_read_serves_one_push_of_its_own_claim);
 
@@ -36,7 +38,7 @@ async fn with_event(place: Place) -> (Site, Outbox) {
 
 async fn first_push(outbox: &Outbox, event: &Arc<Event>) -> Option<FirstPush> {
     let pushes = FirstPushes::new(outbox.doubts());
-    pushes.prefetch(&[event]);
+    pushes.prefetch(&[event], None);
     pushes.take(event).await
 }
 
@@ -97,6 +99,41 @@ async fn an_id_with_any_record_is_not_a_first_push(place: Place) {
     }
 }
 
+async fn a_lookup_that_begins_during_a_claim_serves_only_that_claim(place: Place) {
+    let (site, outbox) = with_event(place).await;
+    let (attempt, _pending) = claim(&outbox, Harmless).await;
+    assert!(first_push(&outbox, &attempt.event).await.is_some());
+    write(&site, &outbox, "f", "{}").await;
+    let (attempt, _pending) = claim(&outbox, Harmless).await;
+    assert!(first_push(&outbox, &attempt.event).await.is_some());
+
+    site.run("INSERT INTO consign_effect_doubt (event_id, outbox, destination) VALUES ('f', 'one', '')")
+        .await;
+
+    assert!(first_push(&outbox, &Arc::new(Event::clone(&attempt.event))).await.is_none());
+}
+
+async fn after_a_claim_with_pushes_the_next_claim_starts_their_lookup(place: Place) {
+    let site = Site::migrated(place).await;
+    migrate(&site).await;
+    let (proxy, open) = site.behind_proxy().await;
+    let outbox = outbox_on(open(2));
+
+    // A lookup that starts after its claim needs two round trips. An early one may still be running.
+    wait_for("a push that waits for no lookup", async || {
+        site.run(
+            "INSERT INTO outbox_event (event_id, event_type, payload) VALUES (gen_random_uuid(), 'T', '1')",
+        )
+        .await;
+        let (attempt, _pending) = claim(&outbox, Harmless).await;
+        site.run("SELECT 1").await;
+        let before = proxy.round_trips();
+        assert!(first_push(&outbox, &attempt.event).await.is_some());
+        (proxy.round_trips() == before).then_some(())
+    })
+    .await;
+}
+
 async fn beside_another_outbox_only_a_stored_push_with_an_unused_id_skips_its_record(place: Place) {
     let (site, one) = with_event(place).await;
     let two = create(&site, "two", Keep).await;
@@ -121,7 +158,7 @@ async fn a_read_serves_one_push_of_its_own_claim(place: Place) {
     let pushes = FirstPushes::new(outbox.doubts());
     let claim_again = || {
         let event = Arc::new(Event::clone(&attempt.event));
-        pushes.prefetch(&[&event]);
+        pushes.prefetch(&[&event], None);
         event
     };
 

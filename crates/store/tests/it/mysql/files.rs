@@ -36,7 +36,7 @@ const INDEXED: [(&str, &str); 9] = [
          parked_lease parked_lock postponed_find process_renew process_select progress_find progress_select reconcile_select \
          request_answer request_select result_adopt result_delete result_double \
          result_resolve result_select sent_purge settle_dead settle_delete settle_inspect settle_release \
-         settle_postpone settle_retry settle_sent sweep_dead sweep_return transaction_confirm transaction_forget \
+         settle_postpone settle_retry settle_sent settle_sent_mixed sweep_dead sweep_return transaction_confirm transaction_forget \
          transaction_put_off unpark parked_delete parked_skip_lock entry_update marker_sample waiting_wake",
     ),
     (

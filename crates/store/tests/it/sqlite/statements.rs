@@ -13,7 +13,7 @@ const MINIMAL: [(&str, &[&str]); 3] = [
     ("outbox_status untaken_word", &["COVERING INDEX idx_pending"]),
     (
         "claim_mark claim_read settle_sent settle_retry settle_release settle_dead settle_inspect sweep_return \
-         settle_postpone sweep_dead marker_select marker_find marker_delete event_payload dead_event_requeue event_discard",
+         settle_postpone settle_sent_mixed sweep_dead marker_select marker_find marker_delete event_payload dead_event_requeue event_discard",
         &["SEARCH", "sqlite_autoindex"],
     ),
 ];
