@@ -72,14 +72,8 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// Records that a recall has woken this many `rows`. The policy may have changed meanwhile.
-    pub(crate) fn finish_waking(
-        &mut self,
-        now: Monotonic,
-        name: &DestinationName,
-        kind: &RecallKind,
-        rows: u32,
-    ) {
-        if let (Policy::Http(http), RecallKind::Recovery(_)) = (&mut self.destination(name).policy, kind) {
+    pub(crate) fn finish_waking(&mut self, now: Monotonic, name: &DestinationName, rows: u32) {
+        if let Policy::Http(http) = &mut self.destination(name).policy {
             http.waking.record_recall(now, rows);
         }
     }

@@ -156,14 +156,14 @@ async fn a_recovery_wakes_only_the_events_that_wait_for_it(place: Place) {
     let recaller = Recaller::new(&outbox, Order::PerAggregate { dead: DeadHead::Block });
     let mails = vec!["Mail".to_owned()];
 
-    assert_eq!(recaller.recall(MARK, &RecallKind::Probe(EventTypes::Only(mails.clone()))).await, Ok(1));
-    assert_eq!(ids(&claim(&outbox, 9).await), ["mail1"]);
+    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery(EventTypes::Only(mails.clone()))).await, Ok(2));
+    assert_eq!(ids(&claim(&outbox, 9).await), ["mail1", "mail2"]);
     assert_eq!(recaller.recall(MARK, &RecallKind::Recovery(EventTypes::Except(mails))).await, Ok(3));
     // SQLite's times have no microseconds, so the relay sorts its rows.
     if place != Place::File {
         assert_eq!(ids(&claim(&outbox, 9).await), ["older", "newer", "follower"]);
     }
-    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery(EventTypes::Except(Vec::new()))).await, Ok(1));
+    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery(EventTypes::Except(Vec::new()))).await, Ok(0));
 }
 
 async fn a_recovery_wakes_more_than_one_page_of_events_with_the_same_due_time(place: Place) {

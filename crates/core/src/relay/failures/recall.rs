@@ -6,7 +6,7 @@
 //! rows, and reports their number to [`finish_recall`]. These are functions, so that they stay out of the public
 //! API of [`Relay`].
 //!
-//! *Waking* is a recall of the rows that wait for the end of an outage: a `Probe` or a `Recovery`. It is not
+//! *Waking* is a recall of the rows that wait for the end of an outage: a `Recovery`. It is not
 //! [`Input::Wakeup`], which only prompts a claim.
 //!
 //! A long postponement is safe only if a recall can end it, so the caller opts in as far as its table allows:
@@ -72,10 +72,8 @@ pub enum RecallKind {
     /// A slow destination has time for more rows: up to this number of those whose `last_error` equals
     /// [`Recall::reason`], in the order of their due times.
     Surplus(u32),
-    /// An open circuit needs an event to test the destination: the row of these types that is due next, among those
-    /// whose `last_error` contains [`Recall::reason`]. A fixed choice could take the same failing row every time.
-    Probe(EventTypes),
-    /// The outage is over: all such rows, oldest first. In ordered mode, also the rows that wait behind them.
+    /// The outage is over: the rows of these types whose `last_error` contains [`Recall::reason`], oldest first. In
+    /// ordered mode, also the rows that wait behind them.
     Recovery(EventTypes),
 }
 
@@ -110,7 +108,7 @@ impl Recall {
     pub fn matches(&self, event_type: &str, last_error: &str) -> bool {
         let has_type = match &self.kind {
             RecallKind::Surplus(_) => return last_error == self.reason(),
-            RecallKind::Probe(types) | RecallKind::Recovery(types) => match types {
+            RecallKind::Recovery(types) => match types {
                 EventTypes::Only(listed) => listed.iter().any(|it| it == event_type),
                 EventTypes::Except(listed) => listed.iter().all(|it| it != event_type),
             },
@@ -122,7 +120,6 @@ impl Recall {
     pub const fn rows_max(&self) -> u32 {
         match self.kind {
             RecallKind::Surplus(rows) => rows,
-            RecallKind::Probe(_) => 1,
             RecallKind::Recovery(_) => u32::MAX,
         }
     }
@@ -175,7 +172,7 @@ pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic) -> Opt
 pub fn finish_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, recall: &Recall, rows: u32) {
     relay.recall = RecallState::Unclaimed;
     match &recall.awaited {
-        Awaited::Destination(name) => relay.finish_waking(now, name, &recall.kind, rows),
+        Awaited::Destination(name) => relay.finish_waking(now, name, rows),
         Awaited::Capacity(name, event_type) => {
             relay.finish_surplus_recall(name, event_type.as_deref(), rows < recall.rows_max());
         }

@@ -124,6 +124,7 @@ impl Direction {
 }
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states")]
 pub(super) struct FailureDomain {
     /// Set if this is the domain of one type of pushes.
     pub(super) event_type: Option<String>,
@@ -145,9 +146,8 @@ pub(super) struct FailureDomain {
     pub(super) throughput: Throughput,
     /// The `last_error` of rows that are released untried, with the latest cause.
     pub(super) unavailable_reason: String,
-    /// Set while rows wait in the table for the recovery. From this time, one may be *recalled* (made due early,
-    /// see `recall.rs`) to be the probe.
-    pub(super) recall_probe_at: Option<Monotonic>,
+    /// Whether rows wait in the table for the recovery, which then *recalls* them (makes them due early).
+    pub(super) has_waiting_rows: bool,
     /// The end of the latest `Retry-After`. The circuits may stay open for longer.
     pub(super) paused_until: Monotonic,
     /// The number of rows that were released during that pause.
@@ -188,7 +188,7 @@ impl FailureDomain {
             has_attempt_limit: false,
             throughput: Throughput::default(),
             unavailable_reason: String::new(),
-            recall_probe_at: None,
+            has_waiting_rows: false,
             paused_until: now,
             paused_rows: 0,
             direction: Direction::default(),
@@ -312,7 +312,6 @@ impl FailureDomain {
     pub(super) fn start_probe(&mut self, now: Monotonic, group: EventGroup) {
         self.circuit_of(group).start_probe();
         let is_requested = self.requested.take().is_some();
-        self.recall_probe_at = self.recall_probe_at.map(|_| now);
         match group {
             // The probe is the youngest new event. If it succeeds, that says little about the older ones.
             EventGroup::New => self.backlog_until = Some(now),

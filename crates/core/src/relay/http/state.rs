@@ -236,8 +236,7 @@ impl HttpPolicy {
                 domain.close_circuits(now);
                 has_changed = true;
             }
-            // `recall_probe_at` is set while rows of the domain wait in the table.
-            has_waiting_rows |= domain.is_healthy() && domain.recall_probe_at.take().is_some();
+            has_waiting_rows |= domain.is_healthy() && std::mem::take(&mut domain.has_waiting_rows);
         }
 
         if has_changed {

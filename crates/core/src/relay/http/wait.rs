@@ -208,39 +208,23 @@ impl<D: RandomSource> Relay<D> {
 
         if outage.is_some() {
             why.push_str(&FailureReason::waiting_mark(name.as_str()));
-            // Note that the domain has waiting rows. Its recovery then asks for a recall, and until then
-            // `start_waking` may recall one of them as a probe.
-            destination.policy.http_mut()[id].recall_probe_at.get_or_insert(now);
+            destination.policy.http_mut()[id].has_waiting_rows = true;
         }
         destination.policy.http_mut().record_release(now, &claim.event.id, delay);
         self.push_settlement(now, claim.release(delay, why));
         delay
     }
 
-    /// Returns the recall that is due for this destination, and records that it starts. It wakes either all rows of
-    /// the failure domains (`domain.rs`) that have no outage, or one row as the probe of an open circuit.
+    /// Returns the recall that is due for this destination, and records that it starts. It wakes all rows of the
+    /// failure domains (`domain.rs`) that have no outage.
     pub(super) fn start_waking(&mut self, now: Monotonic, name: &DestinationName) -> Option<RecallKind> {
         let written = self.written_settlements();
         let destination = self.destination(name);
-        if destination.paused.is_some() {
+        let state = destination.policy.http_mut();
+        if destination.paused.is_some() || !state.waking.start_recall(now, written) {
             return None;
         }
-        let state = destination.policy.http_mut();
-        if state.waking.start_recall(now, written) {
-            let types = state.event_types(|id| state[id].outage(now).is_none());
-            if types != EventTypes::Only(Vec::new()) {
-                return Some(RecallKind::Recovery(types));
-            }
-        }
-        // The candidate for a probe may not come back: it was discarded or dead-lettered, or another relay took it.
-        let lacks_probe = |id: &DomainId| {
-            let domain = &state[*id];
-            let probe_at = domain.backlog_circuit.probe_at().or_else(|| domain.new_circuit.probe_at());
-            let times = domain.recall_probe_at.zip(probe_at);
-            times.is_some_and(|(recall_at, probe_at)| now >= recall_at.max(probe_at).plus(RETURN_MARGIN))
-        };
-        let id = state.domain_ids().find(lacks_probe)?;
-        state[id].recall_probe_at = Some(now.plus(RECALL_INTERVAL_MAX));
-        Some(RecallKind::Probe(state.event_types(|other| other == id)))
+        let types = state.event_types(|id| state[id].outage(now).is_none());
+        (types != EventTypes::Only(Vec::new())).then_some(RecallKind::Recovery(types))
     }
 }

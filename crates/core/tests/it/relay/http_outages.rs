@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_core::internal::limit_push_attempts;
+use consign_core::internal::{POSTPONEMENT_MAX, limit_push_attempts};
 use consign_core::outcome::{Outcome, answer_reason};
 
 use super::system::{SLOW_TYPE, System, app, routes, unavailable};
@@ -188,13 +188,16 @@ fn a_relay_that_takes_the_first_probe_of_another_wakes_its_rows() {
 }
 
 #[test]
-fn probes_go_on_if_their_candidates_are_discarded() {
+fn probes_resume_within_five_minutes_if_their_candidates_are_discarded() {
     let mut system = long_outage();
     let soon = system.now.plus(seconds(60));
     system.pending.retain(|(due, _)| *due > soon);
     assert!(!system.pending.is_empty());
+    system.failing_types = &[];
 
-    system.recover();
+    system.run(POSTPONEMENT_MAX);
+
+    assert_eq!((system.pending.len(), system.dead), (0, 0));
 }
 
 #[test]

@@ -3,7 +3,6 @@
 //! | [`RecallKind`] | The events were postponed because | The recall makes due |
 //! |---|---|---|
 //! | `Surplus` | the destination was too slow for them | up to a given number |
-//! | `Probe` | the destination was down | one event, as a probe |
 //! | `Recovery` | the route or destination was down | all of them, oldest first |
 //!
 //! A recall finds its events by their `last_error`. After an outage, that text ends with a suffix, the *mark*. To
@@ -75,12 +74,11 @@ impl Recaller {
     }
 
     /// Makes postponed events due, and returns their number. `reason` is their whole `last_error` for `Surplus`,
-    /// and only the mark for the other kinds.
+    /// and only the mark for `Recovery`.
     pub async fn recall(&self, reason: &str, kind: &RecallKind) -> Result<u32, StoreError> {
         let waiting = |types| WaitingFilter { mark: reason, types, with_followers: false };
         let rows = match kind {
             RecallKind::Surplus(limit) => self.recall_surplus(reason, *limit).await,
-            RecallKind::Probe(types) => self.wake_one(waiting(types)).await,
             RecallKind::Recovery(types) => self.wake_all(waiting(types)).await,
         };
         self.outbox.reset_if_stale(rows).map(|rows| rows.try_into().unwrap_or(u32::MAX))
@@ -100,11 +98,6 @@ impl Recaller {
             .boxed()
         });
         recalling.await
-    }
-
-    async fn wake_one(&self, waiting: WaitingFilter<'_>) -> Result<u64, StoreError> {
-        let ids: Vec<_> = self.read_page(waiting, None, 1).await?.into_iter().map(|row| row.id).collect();
-        self.wake(waiting, &ids).await
     }
 
     /// Reads all waiting events, and wakes the oldest [`WOKEN_MAX`].
