@@ -27,8 +27,9 @@ const WAITING_FOR_ROUTE: &str = " (waits for the recovery of route ";
 pub const RETRY_LATER_REMARK: &str = " and `Retry-After`";
 /// Part of the protocol of the client packages: their answer begins with this text if a push cannot lock its marker.
 const LOCKED_MARKER: &str = "the marker is locked:";
-/// The details of [`FailureReason::Unknown`] while a push keeps its slot: soon after its timeout, and later.
+/// The detail of [`FailureReason::Unknown`] after the timeout of a call.
 pub(crate) const NO_RESPONSE: &str = "no response arrived before the deadline";
+/// The details of [`FailureReason::Unknown`] while a push keeps its slot: soon after its timeout, and later.
 pub(crate) const HANDLER_SLOW: &str = "the handler is still running after the timeout";
 pub(crate) const HANDLER_OVERDUE: &str = "the handler has not answered long after the timeout";
 const EXHAUSTED: &str = "given up after ";
