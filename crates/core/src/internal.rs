@@ -19,6 +19,7 @@ pub use crate::relay::failures::recall::{
     EventTypes, POSTPONEMENT_MAX, Recall, RecallKind, allow_waking, finish_recall, poll_recall,
 };
 pub use crate::relay::http::kept::{SLOT_KEPT_MAX, free_slot, keep_slot, running_push};
+pub use crate::relay::http::safeguard::HttpSafeguard;
 use crate::route::{DestinationName, RouteTable};
 pub use crate::statement::scan::sql_tokens;
 

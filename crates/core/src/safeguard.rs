@@ -8,8 +8,8 @@
 //! other build, `is_disabled_by_test` is the constant `false`. To learn what the product does, read each call as
 //! `false`, and skip the code under `#[cfg(feature = "mutants")]`.
 //!
-//! Search for a variant to find the code of its rule. A new safeguard goes into `source/safeguard.rs`, because a new
-//! variant of the public [`Safeguard`] would break its users' matches.
+//! Search for a variant to find the code of its rule. A new safeguard goes into `source/safeguard.rs` or
+//! `relay/http/safeguard.rs`, because a new variant of the public [`Safeguard`] would break its users' matches.
 
 macro_rules! safeguards {
     ($($safeguard:ident $name:literal $meaning:literal,)+) => {
@@ -35,6 +35,50 @@ macro_rules! safeguards {
         }
     };
 }
+
+/// Defines a list of safeguards that is not part of the API, with its own switch.
+macro_rules! internal_safeguards {
+    ($(#[$doc:meta])* $list:ident: $($safeguard:ident $name:literal $meaning:literal,)+) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum $list {
+            $(#[doc = $meaning] $safeguard,)+
+        }
+
+        #[cfg(feature = "mutants")]
+        thread_local! {
+            static REMOVED: std::cell::Cell<Option<$list>> = const { std::cell::Cell::new(None) };
+        }
+
+        impl $list {
+            /// All safeguards.
+            pub const ALL: &[Self] = &[$(Self::$safeguard,)+];
+
+            /// Returns the safeguard's id, such as `source-horizon`.
+            pub const fn name(self) -> &'static str {
+                match self { $(Self::$safeguard => $name,)+ }
+            }
+
+            /// Disables a safeguard on this thread. `None` enables all safeguards again.
+            #[cfg(feature = "mutants")]
+            pub fn remove(safeguard: Option<Self>) {
+                REMOVED.set(safeguard);
+            }
+
+            #[cfg(feature = "mutants")]
+            pub(crate) fn is_disabled_by_test(self) -> bool {
+                REMOVED.get() == Some(self)
+            }
+
+            #[cfg(not(feature = "mutants"))]
+            #[inline]
+            pub(crate) const fn is_disabled_by_test(self) -> bool {
+                false
+            }
+        }
+    };
+}
+pub(crate) use internal_safeguards;
 
 safeguards! {
     LeaseBudget "lease-budget" "A row is not published when too little of its lease is left.",

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use consign_core::internal::HttpSafeguard;
 use consign_core::internal::source::SourceSafeguard;
 use consign_core::safeguard::{Safeguard, remove};
 
@@ -96,7 +97,7 @@ pub fn run_mutants(seeds: u64, threads: usize) -> Vec<Verdict> {
     map_in_parallel(&Mutant::all(), threads, |mutant| run_mutant(*mutant, seeds))
 }
 
-/// Like [`run_mutants`], and also disables each safeguard of source tables, and some safeguards for pushes alone.
+/// Like [`run_mutants`], and also disables each safeguard of source tables and of the HTTP policy, and some safeguards for pushes alone.
 #[doc(hidden)]
 pub fn run_all_mutants(seeds: u64, threads: usize) -> Vec<Finding> {
     let mut findings: Vec<Finding> = run_mutants(seeds, threads).iter().map(Finding::from).collect();
@@ -105,6 +106,12 @@ pub fn run_all_mutants(seeds: u64, threads: usize) -> Vec<Finding> {
         let caught = first_violation(seeds, None, Options::has_source_table, World::run_without_pushes);
         SourceSafeguard::remove(None);
         Finding { name: safeguard.name(), place: "engine", caught }
+    }));
+    findings.extend(map_in_parallel(HttpSafeguard::ALL, threads, |safeguard| {
+        HttpSafeguard::remove(Some(*safeguard));
+        let caught = first_violation(seeds, None, |_| true, World::run_http);
+        HttpSafeguard::remove(None);
+        Finding { name: safeguard.name(), place: "http", caught }
     }));
     findings.extend(map_in_parallel(&OF_PUSHES, threads, |safeguard| {
         remove(Some(*safeguard));

@@ -36,6 +36,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 const OUTAGES_MAX: u64 = 3;
 /// Maximum delay of a healthy event behind failing ones, which look like an outage until a success (P2).
 const DELAY_MAX: Duration = Duration::from_secs(20);
+/// Of the seeds with failing events, one in this many also runs a large batch of them.
+const SEEDS_PER_LARGE_BATCH: u64 = 50;
 /// Time after the last outage by which every event that can finish must have finished (P3).
 const LIVENESS_BOUND: Duration = Duration::from_mins(20);
 
@@ -124,13 +126,11 @@ pub fn run(seed: u64, faults: Faults, injections: &mut Injections, log: &mut Run
         return;
     }
     kinds.into_iter().filter(|fault| faults.may(*fault)).for_each(|fault| injections.count(fault));
-    // Record steps in the seed's log only on failure, so that they are not confused with those of `world`.
-    let scenario = Scenario::draw(seed, faults);
-    let mut own = RunLog::new(log.now, false);
-    let results = scenario.run(&mut own);
-    if own.violation.is_some() {
-        scenario.run(log);
+    if faults.may(Fault::FailingPayloads) && seed.is_multiple_of(SEEDS_PER_LARGE_BATCH) {
+        Scenario::large_batch(seed).run_quietly(log);
     }
+
+    let results = Scenario::draw(seed, faults).run_quietly(log);
     let any =
         |payload, status| results.iter().any(|event| (event.payload, event.status) == (payload, status));
     log.met.meet_if(any(Payload::Failing, Status::Dead), Met::FailingPayloadEnded);
@@ -190,6 +190,39 @@ impl Scenario {
             outages,
             symptom: draw.pick(&Symptom::ALL),
         }
+    }
+
+    /// Returns a scenario with healthy events behind 300 failing ones, or among them, and no other traffic.
+    fn large_batch(seed: u64) -> Self {
+        let behind = [vec![Payload::Failing; 300], vec![Payload::Healthy; 10]].concat();
+        let among = [vec![Payload::Failing; 9], vec![Payload::Healthy]].concat().repeat(30);
+        let (batch, symptom) = match seed / SEEDS_PER_LARGE_BATCH % 3 {
+            0 => (behind, Symptom::Status(500)),
+            1 => (behind, Symptom::Hang),
+            _ => (among, Symptom::Status(403)),
+        };
+        let retry = RetryPolicy { base: Duration::from_secs(5), ..RetryPolicy::default() };
+
+        Self {
+            seed,
+            relays: 1,
+            settings: RelaySettings { retry, poll_min: millis(50), ..RelaySettings::default() },
+            window: 8,
+            batch,
+            healthy_every: None,
+            outages: Vec::new(),
+            symptom,
+        }
+    }
+
+    /// Records steps in the seed's log only on failure, so that they are not confused with those of `world`.
+    fn run_quietly(&self, log: &mut RunLog) -> Vec<EventResult> {
+        let mut own = RunLog::new(log.now, false);
+        let results = self.run(&mut own);
+        if own.violation.is_some() {
+            self.run(log);
+        }
+        results
     }
 
     /// Returns the results for the batch, followed by those for added events. Violations go to the log.

@@ -274,6 +274,13 @@ impl World {
         crate::push::run(self.options.seed, self.faults, &mut self.injections, &mut self.log);
     }
 
+    /// Runs only the scenarios that have an HTTP destination.
+    #[cfg(feature = "mutants")]
+    pub(crate) fn run_http(&mut self) {
+        self.run_pushes();
+        crate::provider::run(self.options.seed, self.faults, &mut self.injections, &mut self.log);
+    }
+
     pub(crate) fn run_without_pushes(&mut self) {
         crate::handover::run(self.options.seed, &mut self.log);
         crate::offsets::run(self.options.seed, &mut self.log);

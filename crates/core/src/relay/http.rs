@@ -5,22 +5,34 @@
 //! `judge` decides what its answer means, with the `evidence` of other calls. Rows stay in their table during an outage
 //! (`wait`), and while the receiver is too slow for them (`throughput`). `kept` follows the handlers that outlast their push.
 //!
-//! For pushes, each event type is a domain, and these are the rules:
+//! A provider's events are one domain, and for pushes each event type is one. These are the rules:
 //!
 //! | Question | Rule | In |
 //! |---|---|---|
 //! | Which type is next? | The one with the fewest running calls. The last slot is for a type that has none. | `schedule` |
-//! | Which of its events? | One due retry, then the oldest. No event passes a queued, untried one of its aggregate, unless that waits for a kept slot. | `schedule` |
-//! | What does a failure delay? | Its event. A run of failures, a 429, or a 503 with `Retry-After` delay its type. That 503 delays the endpoint if all types fail. | `judge` |
-//! | Is it an attempt? | Not if the handler asks to wait, or if nothing else succeeds. | `judge` |
-//! | What if a type is slow? | The events that it cannot start within their lease are postponed. | `throughput` |
-//! | What if a push times out? | It keeps its slot until its connection ends. If all slots are kept, one extra slot serves the other types. | `kept` |
+//! | Which of its events? | A probe, one due retry, then the oldest. No event passes a queued, untried one of its aggregate, unless that waits for a kept slot. | `schedule` |
+//! | What about new events beside a backlog? | The backlog and the retries leave one slot to them, unless their aggregate is in the backlog. While such a call hangs, a long queue goes back to the table. | `schedule`, `queue` |
+//! | When may a call start? | While its lease outlasts its timeout. | `queue` |
+//! | What does a failure delay? | Its event. Five failures in a row, a 429, or a 503 with `Retry-After` delay its type. That 503 delays the endpoint if all types fail. | `judge` |
+//! | Which failures open no circuit? | Strikes, and up to 100 first attempts after each answer: a handler's 500, or a harmless failure in the backlog. Nor does a provider's `Retry-After`, once it has sent one for a single event. | `judge`, `domain` |
+//! | Is it an attempt? | Only if it is a *strike*: the event has failed before, and another of its domain has succeeded since. With the user's own limit, any success will do. Never if a handler asks to wait. | `judge`, `evidence` |
+//! | Is it a dead letter? | After its attempts and three strikes, or more if another event has recently recovered. The missing strikes are collected every second. A decline needs none. | `judge`, `evidence` |
+//! | How long is an uncounted failure delayed? | By the same backoff again. It grows with the event's age only if no circuit slows the event down. | `judge` |
+//! | When is a circuit probed? | After a pause that doubles, but not after a refused row of the backlog. At once for the first new event, and for a row that an operator has made due. | `judge`, `queue` |
+//! | Which row is the probe? | The youngest untried one, every second time an arbitrary one, and otherwise the retry with the fewest strikes. The best and the youngest row come back for each probe, which waits for the best. | `domain` |
+//! | Where do the other rows wait? | In the table, for a multiple of the outage so far, or until a `Retry-After` has ended. | `wait` |
+//! | What ends an outage? | Any answer, for all types. Calls pause until the waiting rows are back, and these go oldest first, with the events that failed only in the outage. | `state`, `wait` |
+//! | What about another relay's waiting rows? | A relay wakes them at its start, and after the success of an event that has waited. | `wait` |
+//! | What if the oldest rows keep failing? | After three failures the youngest go first, each time for eight times as many successes. | `domain` |
+//! | What if a receiver is slow or rate-limited? | The relay claims fewer rows. If it must find other rows, it postpones those that cannot start within their lease, and recalls them once there is room. | `throughput` |
+//! | What if a push times out? | It keeps its slot until its connection ends, and a late success recalls its row. If all slots are kept, one extra slot serves the other types. | `kept` |
 
 mod domain;
 mod evidence;
 mod judge;
 pub(crate) mod kept;
 mod queue;
+pub(crate) mod safeguard;
 mod schedule;
 mod state;
 mod throughput;

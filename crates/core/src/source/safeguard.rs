@@ -1,26 +1,8 @@
 //! The safeguards of source tables and refusing routes. [`crate::safeguard`] explains these switches.
 
-macro_rules! source_safeguards {
-    ($($safeguard:ident $name:literal $meaning:literal,)+) => {
-        /// A safety check in the leader of a source table, or in the relay engine's part in its order and progress.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum SourceSafeguard {
-            $(#[doc = $meaning] $safeguard,)+
-        }
-
-        impl SourceSafeguard {
-            /// All safeguards.
-            pub const ALL: &[Self] = &[$(Self::$safeguard,)+];
-
-            /// Returns the safeguard's id, such as `source-horizon`.
-            pub const fn name(self) -> &'static str {
-                match self { $(Self::$safeguard => $name,)+ }
-            }
-        }
-    };
-}
-
-source_safeguards! {
+crate::safeguard::internal_safeguards! {
+    /// A safety check in the leader of a source table, or in the relay engine's part in its order and progress.
+    SourceSafeguard:
     Horizon "source-horizon" "In the default mode, a pass continues at its cursor only up to a horizon.",
     RewindAwaitsSettles "source-rewind-awaits-settles" "The engine rewinds only after the leader knows all failed rows.",
     RewindEndsPass "source-rewind-ends-pass" "After a rewind, the leader reads from the first pending row.",
@@ -40,29 +22,4 @@ source_safeguards! {
     RouteWindow "route-window" "After its pause, a route gets one event at first.",
     SetAside "refused-event-set-aside" "A single event that is refused again and again does not pause its route.",
     PauseStallsLane "source-pause-stalls-lane" "A row of a paused route holds back only its own lane.",
-}
-
-#[cfg(feature = "mutants")]
-thread_local! {
-    static REMOVED: std::cell::Cell<Option<SourceSafeguard>> = const { std::cell::Cell::new(None) };
-}
-
-impl SourceSafeguard {
-    /// Disables a safeguard on this thread. `None` enables all safeguards again.
-    #[cfg(feature = "mutants")]
-    pub fn remove(safeguard: Option<Self>) {
-        REMOVED.set(safeguard);
-    }
-
-    #[cfg(feature = "mutants")]
-    pub(crate) fn is_disabled_by_test(self) -> bool {
-        REMOVED.get() == Some(self)
-    }
-
-    #[cfg(not(feature = "mutants"))]
-    #[expect(clippy::unused_self, reason = "only mutation tests disable a safeguard")]
-    #[inline]
-    pub(crate) const fn is_disabled_by_test(self) -> bool {
-        false
-    }
 }

@@ -1,4 +1,4 @@
-//! Checks the table of rules in `core/src/relay/http.rs`. P5 to P10 are its six rows.
+//! Checks the rules for pushes in the table of `core/src/relay/http.rs`, as P5 to P10.
 //!
 //! The engine's queue is not visible from outside, because a release appears only with the next settle. So if a push
 //! passes a row that should have gone first, that row is only marked. The rule is broken if the row is pushed later

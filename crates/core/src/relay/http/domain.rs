@@ -25,6 +25,7 @@ use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
 use super::evidence::CallEvidence;
+use super::safeguard::HttpSafeguard;
 use super::state::CallRole;
 use super::throughput::Throughput;
 
@@ -106,8 +107,8 @@ impl Direction {
     /// Each reversal lasts this many times longer, so that old rows that hang cost only a few timeouts.
     const GROWTH: u32 = 8;
 
-    const fn is_oldest_first(&self) -> bool {
-        self.successes_left == 0
+    fn is_oldest_first(&self) -> bool {
+        self.successes_left == 0 || HttpSafeguard::Reversal.is_disabled_by_test()
     }
 
     fn record_failure(&mut self, has_hung: bool) {
@@ -294,7 +295,7 @@ impl FailureDomain {
 
     /// Uses up one of the [`TOLERATED_FAILURES`]. Returns false if none is left.
     pub(super) fn tolerate_failure(&mut self) -> bool {
-        let tolerates = self.tolerated_failures_left > 0;
+        let tolerates = self.tolerated_failures_left > 0 && !HttpSafeguard::Tolerance.is_disabled_by_test();
         self.tolerated_failures_left -= u32::from(tolerates);
         tolerates
     }
@@ -331,6 +332,7 @@ impl FailureDomain {
         } else if claim.attempt > 1 || self.evidence.last_failure(&claim.event.id, claim.attempt).is_some() {
             EventGroup::Retry
         } else if self.backlog_until.is_some_and(|until| created(claim, lease) < nanos(until.since_origin()))
+            && !HttpSafeguard::Backlog.is_disabled_by_test()
         {
             EventGroup::Backlog
         } else {
@@ -361,13 +363,19 @@ impl FailureDomain {
                 CallRank::Requested
             }
             EventGroup::Retry => {
-                let failed = self.evidence.last_failure(id, claim.attempt);
+                let failed = self
+                    .evidence
+                    .last_failure(id, claim.attempt)
+                    .filter(|_| !HttpSafeguard::RetryRank.is_disabled_by_test());
                 CallRank::Retry(Reverse(failed.map(|failed| (failed.strikes, failed.at)).unwrap_or_default()))
             }
             EventGroup::Backlog if !self.backlog_probes.is_multiple_of(2) => {
                 let mut hasher = DefaultHasher::new();
                 (id.as_str(), self.backlog_probes).hash(&mut hasher);
                 CallRank::Untried(hasher.finish().into(), 0, String::new())
+            }
+            EventGroup::New | EventGroup::Backlog if HttpSafeguard::YoungestProbe.is_disabled_by_test() => {
+                CallRank::Untried(0, 0, String::new())
             }
             EventGroup::New | EventGroup::Backlog => CallRank::by_youth(claim, lease),
         }

@@ -35,6 +35,7 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::domain::{EventGroup, FailureDomain, RECENT_SUCCESS};
 use super::evidence::FailedCall;
+use super::safeguard::HttpSafeguard;
 use super::state::{CallRole, SILENCE_MAX};
 
 /// Maximum interval between checks of an in-doubt call, unless the provider needs longer.
@@ -424,7 +425,11 @@ impl<D: RandomSource> Relay<D> {
         // A `Retry-After` pauses the domain, unless this provider is known to send it for single events.
         let pause = failure.retry_after.filter(|_| !(was_closed && domain.evidence.delays_single_events()));
         domain.pause(now, pause.map(capped_retry_after).unwrap_or_default());
-        if pause.is_some() && are_other_types_down && !domain.is_rate_limited {
+        if pause.is_some()
+            && are_other_types_down
+            && !domain.is_rate_limited
+            && !HttpSafeguard::EndpointPause.is_disabled_by_test()
+        {
             destination.circuit.record_failure(now, pause, &mut self.draw);
         }
 

@@ -24,6 +24,7 @@ use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
 
 use super::domain::EventGroup;
+use super::safeguard::HttpSafeguard;
 use super::state::{CallRole, DomainId, HttpPolicy};
 
 /// How long a push may keep its slot after its timeout.
@@ -91,7 +92,7 @@ impl<D: RandomSource> Relay<D> {
         claim: Claim,
     ) -> Option<Claim> {
         let http = self.destinations[name].policy.http();
-        if !http.keeps_slot_for(&claim.event.id) {
+        if !http.keeps_slot_for(&claim.event.id) || HttpSafeguard::RunningHandler.is_disabled_by_test() {
             return Some(claim);
         }
 
@@ -126,7 +127,11 @@ pub fn running_push<D: RandomSource>(
 /// Records that the connection of a push is still open after its timeout. A push in the extra slot counts as kept too.
 /// The extra slot then serves the remaining types, so a second hanging type cannot take it again and again.
 pub fn keep_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId) {
-    let Some((name, event)) = running_push(relay, id) else { return };
+    let Some((name, event)) =
+        running_push(relay, id).filter(|_| !HttpSafeguard::KeptSlot.is_disabled_by_test())
+    else {
+        return;
+    };
     let slot = KeptSlot { event: event.clone(), ends: now.plus(SLOT_KEPT_MAX) };
     let http = relay.http(&name.clone());
 

@@ -27,6 +27,7 @@ use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
 use super::domain::{CallRank, CallTurn, EventGroup, FailureDomain, creation_key, creation_key_with_id};
+use super::safeguard::HttpSafeguard;
 use super::schedule::{CallSchedule, ReviewedRow};
 use super::state::{CallRole, DomainId};
 use super::wait::WaitUntil;
@@ -102,6 +103,7 @@ impl<D: RandomSource> Relay<D> {
     /// Returns true if the lease would shorten the call's timeout, which risks a needless in-doubt call.
     fn would_be_cut_short(&self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
         now.plus(self.lease_needed(self.publish_limits(name).deadline)) > claim.lease.ends
+            && !HttpSafeguard::WholeTimeout.is_disabled_by_test()
     }
 
     /// Returns how much of a lease must remain when an HTTP call starts. A row may always start in the first fifth of its

@@ -12,6 +12,7 @@ use crate::route::Route;
 use crate::time::Monotonic;
 
 use super::domain::{CallTurn, EventGroup, creation_key};
+use super::safeguard::HttpSafeguard;
 use super::state::{DomainId, HttpPolicy};
 
 /// An unchanged queue is reviewed at most this often, because probes become due and leases run out.
@@ -124,7 +125,8 @@ impl HttpPolicy {
     pub(super) fn next_call(&self) -> Option<usize> {
         if self.calls.len() >= self.limits.window {
             // While all slots are kept (`kept.rs`), one extra slot serves the types that keep none.
-            let has_extra_slot = self.calls.len() == self.kept.len();
+            let has_extra_slot =
+                self.calls.len() == self.kept.len() && !HttpSafeguard::ExtraSlot.is_disabled_by_test();
             let keeps_none = |id| self.calls.values().all(|call| call.domain != id);
             return has_extra_slot.then(|| self.next_by_turn(keeps_none)).flatten();
         }
@@ -140,6 +142,9 @@ impl HttpPolicy {
         let with_rows = self.schedule.rows.iter().filter(|(_, rows)| **rows > 0);
         let mut counts: Vec<usize> = with_rows.map(|(id, _)| running[id.0]).collect();
         counts.retain(|count| *count == 0 || self.calls.len() < self.shared_slots());
+        if HttpSafeguard::FewestFirst.is_disabled_by_test() {
+            return self.next_by_turn(|id| counts.contains(&running[id.0]));
+        }
         counts.sort_unstable();
         counts.dedup();
         counts.into_iter().find_map(|count| self.next_by_turn(|id| running[id.0] == count))
@@ -147,7 +152,8 @@ impl HttpPolicy {
 
     /// Returns the number of slots that any type may take. A further one is kept for a type without a running call.
     pub(super) fn shared_slots(&self) -> usize {
-        self.limits.window.saturating_sub(self.has_several_types().into()).max(1)
+        let is_reserved = self.has_several_types() && !HttpSafeguard::LastSlot.is_disabled_by_test();
+        self.limits.window.saturating_sub(is_reserved.into()).max(1)
     }
 
     /// Returns the position of the next row among those of the chosen domains.
@@ -171,6 +177,7 @@ impl HttpPolicy {
 
         // Retries and a reversed backlog come last, but one call at a time goes ahead, so that they do not starve.
         let may_go_ahead = |turn| match new {
+            _ if HttpSafeguard::RetryGoesAhead.is_disabled_by_test() => false,
             Some(_) => has_spare_slot && risky_calls == 0,
             None => risky().all(|call| call.turn != turn),
         };
@@ -203,7 +210,7 @@ pub(super) fn predecessors(rows: &[ReviewedRow], lease: Duration) -> Vec<Option<
     for position in oldest_first {
         let Some(aggregate) = rows[position].aggregate() else { continue };
         predecessors[position] = latest.get(&aggregate).copied();
-        if !rows[position].is_stalled {
+        if !rows[position].is_stalled && !HttpSafeguard::Predecessor.is_disabled_by_test() {
             latest.insert(aggregate, position);
         }
     }

@@ -21,6 +21,7 @@ use crate::time::Monotonic;
 
 use super::domain::{CallTurn, EventGroup, FailureDomain};
 use super::kept::KeptSlot;
+use super::safeguard::HttpSafeguard;
 use super::schedule::CallSchedule;
 use super::wait::Waking;
 
@@ -144,7 +145,7 @@ impl HttpPolicy {
         name: &DestinationName,
         event: &Event,
     ) -> DomainId {
-        if !routes.is_push(event, name) {
+        if !routes.is_push(event, name) || HttpSafeguard::DomainPerType.is_disabled_by_test() {
             self.uses_shared_domain = true;
             return DomainId::SHARED;
         }

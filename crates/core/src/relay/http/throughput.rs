@@ -20,6 +20,7 @@ use crate::relay::failures::recall::{
 use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
+use super::safeguard::HttpSafeguard;
 use super::schedule::{ReviewedRow, count_by_domain, predecessors};
 use super::state::{CallRole, DomainId};
 
@@ -187,7 +188,7 @@ impl<D: RandomSource> Relay<D> {
         };
         // The pace of each slow type, and how many more of its rows can stay.
         let mut slow_types: BTreeMap<_, _> = counts.into_iter().filter_map(if_slow).collect();
-        if slow_types.is_empty() {
+        if slow_types.is_empty() || HttpSafeguard::SlowType.is_disabled_by_test() {
             return;
         }
 
