@@ -16,7 +16,7 @@ const PER_INTERRUPTED_ROW_MAX: u64 = 10;
 /// two. The rest is for probes, and for the copy and the marker of a poller's row.
 const PER_POSTPONED_ROW_MAX: u64 = 16;
 /// The average for the backlog of ordered pushes in a deployment. Its rows are also postponed behind each retry of their
-/// aggregate's first row, and the number of those retries is random. Runs have needed 7 to 16.
+/// aggregate's first row, and the number of those retries is random.
 const PER_ORDERED_BACKLOG_ROW_MAX: u64 = 24;
 
 /// The writes to a set of rows.
