@@ -177,7 +177,7 @@ sections! {
         /// digits, hyphens and underscores. At most 1000 outboxes in all.
         pub each: Option<Each>,
         /// The outbox's name in messages and logs. It is also part of the `webhook-id` of a
-        /// [push without a broker](../guides/own-consumers.md#without-a-broker). With `each`, the default is `"{each}"`.
+        /// [direct push](../guides/own-consumers.md#without-a-broker). With `each`, the default is `"{each}"`.
         pub name: String = consign_core::internal::DEFAULT_OUTBOX.into(),
         /// The outbox's database, if it is not that of `[store]`, as with a shard. It must be of the same
         /// kind. The time zone, certificate authorities and connection limit of `[store]` apply, and so do
@@ -443,7 +443,7 @@ sections! {
         pub event_type: Option<String>,
         /// Required. The name of a destination.
         pub destination: Option<String>,
-        /// The routing key, or the topic for Kafka and RocketMQ. It can contain `{event_type}`,
+        /// The route key: a topic, a queue or RabbitMQ's routing key. It can contain `{event_type}`,
         /// `{aggregate_type}`, `{aggregate_id}`, `{business_key}` and `{outbox}`.
         pub key: String = "{event_type}".into(),
         /// With `"optional"`, an event to which no queue subscribes is marked as sent, and no consumer ever gets

@@ -191,7 +191,7 @@ sections! {
     pub struct RawDeadLetter {
         /// Required. The name of a destination.
         pub destination: Option<String>,
-        /// Required. The routing key or topic at that destination.
+        /// Required. The route key at that destination.
         pub key: Option<String>,
     }
 

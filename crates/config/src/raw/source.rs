@@ -25,7 +25,7 @@ sections! {
         /// `type`; and for RocketMQ's `tag` and `keys`. NULL keeps the default. Other brokers get them as headers
         /// named `consign-amqp-PROPERTY` and `consign-rocketmq-PROPERTY`.
         pub property_columns: BTreeMap<String, Value>,
-        /// The rows to publish: each column with its [value](source-tables.md#markers), or a list of up to 32.
+        /// The rows to publish: each column with its [value](source-tables.md#the-sent-marker), or a list of up to 32.
         /// Examples are `{ published = false }` and `{ sent_at = "NULL" }`. Without it, every row is pending.
         pub pending: BTreeMap<String, Value>,
         /// Leaves a row to [an application that publishes it itself](../guides/replace-your-poller.md#an-application-that-publishes-first)

@@ -11,7 +11,7 @@ sections! {
     pub struct RawQueue {
         /// Required. The queue's name.
         pub name: Option<String>,
-        /// Exact routing keys, or `prefix*`.
+        /// Exact route keys, or `prefix*`.
         pub bindings: Vec<String>,
     }
 }
