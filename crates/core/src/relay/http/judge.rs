@@ -450,8 +450,6 @@ impl<D: RandomSource> Relay<D> {
         if opened && was_closed {
             // The events that are already waiting become the backlog.
             domain.backlog_until = Some(now);
-            // The first event that arrives from now on is the probe, unless the receiver asked for a pause.
-            domain.new_circuit.mark_available(now);
         }
 
         // The backlog's circuit often opens while new events succeed, which is not worth a log line.

@@ -53,6 +53,7 @@ fn recovered() -> Harness {
         routes(&["a"]).with_limits(DestinationName::new("a"), limits),
     ));
     harness.open_breaker(&refused());
+    harness.pass(seconds(1));
     harness.others_succeed("a");
     harness
 }
