@@ -217,9 +217,6 @@ impl HttpPolicy {
 
     /// Records the answer to a call. Returns whether rows wait in the table for this recovery.
     pub(super) fn record_response(&mut self, now: Monotonic, call: CallRole) -> bool {
-        // While an endpoint goes down, one type can seem to fail alone. So the end of an outage also retests the
-        // domains that have failed alone.
-        let ends_outage = !self[call.domain].new_circuit.is_healthy() && !self[call.domain].is_rate_limited;
         let earlier_answer = self.last_answer;
         self.last_answer = earlier_answer.max(Some(call.started));
 
@@ -230,10 +227,7 @@ impl HttpPolicy {
             let is_first_answer = |since| earlier_answer < Some(since) && call.started >= since;
             // Events with a limit must use up their attempts while the endpoint works.
             let must_be_tried = domain.has_attempt_limit && !domain.is_healthy();
-            if domain
-                .failing_since
-                .is_some_and(|since| is_first_answer(since) || ends_outage || must_be_tried)
-            {
+            if domain.failing_since.is_some_and(|since| is_first_answer(since) || must_be_tried) {
                 domain.close_circuits(now);
                 has_changed = true;
             }
