@@ -325,10 +325,8 @@ impl<D: RandomSource> Relay<D> {
         let domain = &mut http[call.domain];
         domain.has_attempt_limit = has_limit;
         let last_failure = domain.evidence.last_failure(&event.id, *attempt).map(|failed| failed.at);
-        let is_strike = may_count
-            && call.provider_works_for_others
-            && domain.new_circuit.is_healthy()
-            && !Safeguard::StrikeCounts.is_disabled_by_test();
+        let is_strike =
+            may_count && call.provider_works_for_others && !Safeguard::StrikeCounts.is_disabled_by_test();
         let failed = FailedCall {
             event: &event.id,
             attempt: *attempt,
