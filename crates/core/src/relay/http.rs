@@ -16,7 +16,7 @@
 //! | What does a failure delay? | Its event. Five failures in a row, a 429, or a 503 with `Retry-After` delay its type. That 503 delays the endpoint if all types fail. | `judge` |
 //! | Which failures open no circuit? | Strikes, and up to 100 first attempts after each answer: a handler's 500, or a harmless failure in the backlog. Nor does a provider's `Retry-After`, once it has sent one for a single event. | `judge`, `domain` |
 //! | Is it an attempt? | Only if it is a *strike*: the event has failed before, and another of its domain has succeeded since. With the user's own limit, any success will do. Never if a handler asks to wait. | `judge`, `evidence` |
-//! | Is it a dead letter? | After its attempts and three strikes, or more if another event has recently recovered. The missing strikes are collected every second. A decline needs none. | `judge`, `evidence` |
+//! | Is it a dead letter? | After its attempts and three strikes, or more if another event has recently recovered. A decline needs none. | `judge`, `evidence` |
 //! | How long is an uncounted failure delayed? | By the same backoff again. It grows with the event's age only if no circuit slows the event down. | `judge` |
 //! | When is a circuit probed? | After a pause that doubles, but not after a refused row of the backlog. At once for a row that an operator has made due. | `judge`, `queue` |
 //! | Which row is the probe? | The youngest untried one, every second time an arbitrary one, and otherwise the retry with the fewest strikes. The best and the youngest row come back for each probe, which waits for the best. While new events succeed, the best stays queued. | `domain`, `queue` |

@@ -392,8 +392,8 @@ impl<D: RandomSource> Relay<D> {
             (true, true) if blame.is_proven => {
                 Transition::Dead { reason: if skips_retries { why } else { exhausted_reason(attempt, &why) } }
             }
-            // Out of attempts, but not proven yet: try again soon to collect more strikes.
-            (true, true) => Transition::Release { delay: wait(backoff.min(SHORT_WAIT)), why },
+            // Out of attempts, but not proven yet. The further strikes do not raise the count beyond its limit.
+            (true, true) => Transition::Release { delay: wait(backoff), why },
             (true, false) => Transition::Retry { delay: wait(backoff), why },
             (false, _) if is_busy => Transition::Release { delay: wait(backoff.min(IN_DOUBT_POLL)), why },
             (false, _) => Transition::Release { delay: asked.unwrap_or(backoff), why },
