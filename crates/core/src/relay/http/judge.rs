@@ -162,9 +162,10 @@ impl<D: RandomSource> Relay<D> {
         let failure = match outcome {
             // These outcomes need no comparison with other calls.
             Outcome::Confirmed(proof) => {
-                self.measure_call(now, name, call, publish.pending.age);
                 self.record_answer(now, &publish, call);
-                self.http(name)[call.domain].evidence.record_success(now, event, call.started);
+                let domain = &mut self.http(name)[call.domain];
+                domain.throughput.record(now, now.since(call.started), publish.pending.age);
+                domain.evidence.record_success(now, event, call.started);
                 return self.settle_confirmed(now, publish, proof);
             }
             // The adapter has rejected the request before sending it, so the provider has not answered.

@@ -22,12 +22,12 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::safeguard::HttpSafeguard;
 use super::schedule::{ReviewedRow, count_by_domain, predecessors};
-use super::state::{CallRole, DomainId};
+use super::state::DomainId;
 
 /// The number of successful calls whose durations are averaged.
 const SAMPLES: usize = 64;
-/// An answer is overdue after this long plus twice the average call. The call may then be hanging, a measurement expires,
-/// and claims stop waiting for the first measurement.
+/// An answer is overdue after this long plus twice the average call. The call may then be hanging, and a measurement
+/// expires.
 const OVERDUE_AFTER: Duration = Duration::from_secs(1);
 
 /// How fast a domain takes rows.
@@ -46,8 +46,6 @@ pub(super) struct Throughput {
     /// The sum of `durations`.
     total: Duration,
     last_success: Monotonic,
-    /// Until when claims wait for the first answer of this measurement.
-    first_answer_deadline: Option<Monotonic>,
     /// When the provider will have time for the next surplus row.
     next_slot: Monotonic,
     /// The due time of the latest surplus rows. Rows share it, so that one statement can update them all.
@@ -71,7 +69,8 @@ impl Throughput {
         now.since(since) >= OVERDUE_AFTER + 2 * self.average().unwrap_or_default()
     }
 
-    fn record(&mut self, now: Monotonic, duration: Duration, age: Duration) {
+    /// Records the duration of a successful call for an event of this `age`.
+    pub(super) fn record(&mut self, now: Monotonic, duration: Duration, age: Duration) {
         if self.durations.len() == SAMPLES {
             self.total -= self.durations.pop_front().unwrap_or_default();
         }
@@ -157,17 +156,9 @@ impl<D: RandomSource> Relay<D> {
         if self.recall == RecallState::Impossible {
             return None;
         }
-        let pace = self.measured_pace(name, id);
+        let pace = self.measured_pace(name, id)?;
         let queued_rows = self.destinations[name].waiting.len();
-
-        let throughput = &mut self.http(name)[id].throughput;
-        if throughput.durations.is_empty() {
-            // Otherwise claims would pass through the whole backlog before its schedule is known.
-            let until = *throughput.first_answer_deadline.get_or_insert(now.plus(OVERDUE_AFTER));
-            self.claim_due = self.claim_due.max(until);
-            return None;
-        }
-        Some(throughput.schedule(now, pace?.interval, queued_rows))
+        Some(self.http(name)[id].throughput.schedule(now, pace.interval, queued_rows))
     }
 
     /// Postpones the rows that their type cannot start in time, with the queued later events of their aggregates.
@@ -250,22 +241,6 @@ impl<D: RandomSource> Relay<D> {
     ) {
         let why = FailureReason::surplus_of(name.as_str(), self.http(name)[id].event_type.as_deref());
         self.push_settlement(now, claim.release(delay, why));
-    }
-
-    /// Records the duration of a successful call for an event of this `age`.
-    pub(super) fn measure_call(
-        &mut self,
-        now: Monotonic,
-        name: &DestinationName,
-        call: CallRole,
-        age: Duration,
-    ) {
-        let throughput = &mut self.http(name)[call.domain].throughput;
-        throughput.record(now, now.since(call.started), age);
-        if throughput.first_answer_deadline.take().is_some() {
-            // `surplus_delay` has paused the claims until this first measurement, so resume them.
-            self.wake(now);
-        }
     }
 
     fn measured_pace(&self, name: &DestinationName, id: DomainId) -> Option<DomainPace> {
