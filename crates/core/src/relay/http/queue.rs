@@ -48,8 +48,10 @@ impl<D: RandomSource> Relay<D> {
     /// Starts the calls that the window and the circuits allow.
     pub(crate) fn start_calls(&mut self, now: Monotonic, name: &DestinationName) {
         let window_bytes = self.settings.window_bytes;
-        // Just after an outage, the rows that waited in the table must be claimed first, or they would be overtaken.
-        let awaits_recall = self.http(name).waking.holds_calls(now);
+        // Just after an outage, the rows that waited in the table must be claimed first, or they would be overtaken. A
+        // queue that leaves no room for that claim must get shorter first.
+        let awaits_recall = self.http(name).waking.holds_calls(now)
+            && self.has_room_for_batch(self.destinations[name].waiting.len());
         loop {
             if now >= self.destinations[name].policy.http().schedule.valid_until {
                 self.review_queue(now, name);
