@@ -19,7 +19,7 @@
 //! | Is it a dead letter? | After its attempts and three strikes, or more if another event has recently recovered. A decline needs none. | `judge`, `evidence` |
 //! | How long is an uncounted failure delayed? | By the same backoff again. It grows with the event's age only if no circuit slows the event down. | `judge` |
 //! | When is a circuit probed? | After a pause that doubles, but not after a refused row of the backlog. At once for a row that an operator has made due. | `judge`, `queue` |
-//! | Which row is the probe? | The youngest untried one, every second time an arbitrary one, and otherwise the retry with the fewest strikes. The best and the youngest row come back for each probe, which waits for the best. While new events succeed, the best stays queued. | `domain`, `queue` |
+//! | Which row is the probe? | The youngest untried one, every second time an arbitrary one, and otherwise the retry with the fewest strikes. The best and the youngest row come back for each probe, which waits for the best. | `domain`, `queue` |
 //! | Where do the other rows wait? | In the table, for a multiple of the outage so far, or until a `Retry-After` has ended. | `wait` |
 //! | What ends an outage? | Any answer, for all types. Calls pause until the waiting rows are back, and these go oldest first, with the events that failed only in the outage. | `state`, `wait` |
 //! | What about another relay's waiting rows? | A relay wakes them at its start, and after the success of an event that has waited. | `wait` |

@@ -65,8 +65,6 @@ pub(super) enum CallTurn {
     Reversed,
     /// The row has failed.
     Retry,
-    /// The row waits in the queue until its circuit closes.
-    Blocked,
 }
 
 /// How likely a row is to succeed as a probe; the greatest goes first.
@@ -230,15 +228,12 @@ impl FailureDomain {
         self.paused_until = self.paused_until.max(now.plus(length));
     }
 
-    pub(super) fn has_just_worked(&self, now: Monotonic) -> bool {
-        self.evidence.has_success_since(now.minus(RECENT_SUCCESS))
-    }
-
     /// Returns how long the outage has lasted. There is none while only the backlog fails, and new events succeed.
     pub(super) fn outage(&self, now: Monotonic) -> Option<Duration> {
         let since = self.failing_since?;
-        let is_down = !self.new_circuit.is_healthy()
-            || !self.backlog_circuit.is_healthy() && !self.has_just_worked(now);
+        let has_just_worked = self.evidence.has_success_since(now.minus(RECENT_SUCCESS));
+        let is_down =
+            !self.new_circuit.is_healthy() || !self.backlog_circuit.is_healthy() && !has_just_worked;
         is_down.then(|| now.since(since))
     }
 

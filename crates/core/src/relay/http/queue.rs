@@ -177,7 +177,7 @@ impl<D: RandomSource> Relay<D> {
         destination.policy.http_mut().schedule = schedule;
     }
 
-    /// Takes the rows behind one open circuit, returns the best one if it can be called soon, and releases the
+    /// Takes the rows behind one open circuit, returns the best one if it can be the probe now, and releases the
     /// others.
     ///
     /// The best and the youngest row are released only until the next probe, and all others until the recovery.
@@ -199,25 +199,15 @@ impl<D: RandomSource> Relay<D> {
         // An earlier review may have released an even better row, for which the backlog's probe waits.
         let best_may_probe = best_group == EventGroup::New || !domain.awaits_better(now, &best_id, &rank);
         let youngest = record_youngest_of_backlog(domain, &rows, lease);
-        // The turn with which the best row stays in the queue, if it does.
-        let kept_turn = if best_may_probe && is_probe_due {
-            Some(CallTurn::Probe)
-        } else if best_group == EventGroup::Backlog && domain.has_just_worked(now) {
-            // Each success of a new event closes the circuit for a few calls. Released rows return in the same order,
-            // so this one could otherwise be claimed just too late every time.
-            Some(CallTurn::Blocked)
-        } else {
-            None
-        };
 
         let mut kept = None;
         let mut backlog_probe_delay = None;
         for (position, row) in rows.into_iter().enumerate() {
-            if let Some(turn) = kept_turn.filter(|_| position == best) {
-                kept = Some(ReviewedRow { turn, ..row });
+            let is_next_probe = position == best && best_may_probe;
+            if is_next_probe && is_probe_due {
+                kept = Some(ReviewedRow { turn: CallTurn::Probe, ..row });
                 continue;
             }
-            let is_next_probe = position == best && best_may_probe;
             let until = if is_next_probe || Some(position) == youngest {
                 WaitUntil::NextProbe
             } else {
@@ -254,9 +244,7 @@ impl<D: RandomSource> Relay<D> {
             return;
         }
 
-        let is_releasable = |row: &ReviewedRow| {
-            row.group.is_risky() && !matches!(row.turn, CallTurn::Probe | CallTurn::Blocked)
-        };
+        let is_releasable = |row: &ReviewedRow| row.group.is_risky() && row.turn != CallTurn::Probe;
         // The first of these rows stays, and gets the next free slot.
         let releasable =
             (0..rows.len()).filter(|position| is_releasable(&rows[*position])).skip(1).collect::<Vec<_>>();
@@ -322,7 +310,7 @@ fn sort_by_turn(rows: &mut [ReviewedRow], lease: Duration) {
             CallTurn::Reversed => {
                 creation_key_with_id(&other.claim, lease).cmp(&creation_key_with_id(&one.claim, lease))
             }
-            CallTurn::Probe | CallTurn::InOrder | CallTurn::Retry | CallTurn::Blocked => Ordering::Equal,
+            CallTurn::Probe | CallTurn::InOrder | CallTurn::Retry => Ordering::Equal,
         })
     });
 }

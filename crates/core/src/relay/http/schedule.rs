@@ -40,7 +40,7 @@ impl ReviewedRow {
         match self.turn {
             CallTurn::InOrder => true,
             CallTurn::Reversed => self.domain != DomainId::SHARED,
-            CallTurn::Probe | CallTurn::Retry | CallTurn::Blocked => false,
+            CallTurn::Probe | CallTurn::Retry => false,
         }
     }
 }

@@ -84,22 +84,6 @@ fn the_oldest_rows_of_a_backlog_wait_in_the_relay_while_calls_hang() {
     assert_eq!(harness.in_flight_ids(), ["old0"]);
 }
 
-/// Released rows return in the same order, so this row could be claimed just after the circuit has opened every time.
-#[test]
-fn the_youngest_row_of_a_backlog_stays_queued_for_the_next_call() {
-    let mut harness = recovered();
-    for failing in rows("failing", 5, "a") {
-        harness.publish_one(failing.age(seconds(120)), refused());
-    }
-
-    harness.claimed(backlog(2).chain([youngest()]));
-
-    assert!(harness.in_flight.is_empty(), "the circuit of the backlog is open");
-    assert_eq!(settled_ids(&mut harness), ["old0", "old1"]);
-    harness.others_succeed("a");
-    assert_eq!(harness.in_flight_ids(), ["youngest"]);
-}
-
 #[test]
 fn a_new_event_keeps_a_slot_but_does_not_pass_the_backlog_of_its_aggregate() {
     let mut harness = recovered();
