@@ -269,9 +269,11 @@ impl Shop {
         );
         self.run_and_report(&script).await;
 
-        // The index entries of the backlog would count as rows. Unlike VACUUM, this does not depend on other sessions.
+        // The index entries of the backlog would count as rows. VACUUM and REINDEX keep them while any database of the
+        // server has an older write transaction. A rewrite copies only the visible rows.
         if self.database == Database::Postgres {
-            self.run_and_report(&format!("REINDEX TABLE {table}")).await;
+            self.run_and_report(&format!("ALTER TABLE {table} SET UNLOGGED; ALTER TABLE {table} SET LOGGED"))
+                .await;
         }
     }
 
