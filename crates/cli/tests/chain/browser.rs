@@ -117,9 +117,11 @@ async fn check_live_updates_in_the_seventh_tab(browser: &Browser, deployment: &D
 }
 
 async fn check_charts(browser: &Browser, home: &str) {
-    /// Whether the first chart has a pixel in the colour of its first line.
-    const IS_DRAWN: &str = "(canvas => new Uint32Array(canvas.getContext('2d').getImageData(0, 0, canvas.width, \
-                            canvas.height).data.buffer).includes(0xffc45624))(document.querySelector('canvas'))";
+    /// Whether the first chart has a pixel in the colour of its first line. It reads a copy, because Chromium logs a warning
+    /// if one canvas is read repeatedly.
+    const IS_DRAWN: &str = "(chart => { const copy = new OffscreenCanvas(chart.width, chart.height).getContext('2d'); \
+                            copy.drawImage(chart, 0, 0); const pixels = copy.getImageData(0, 0, chart.width, chart.height); \
+                            return new Uint32Array(pixels.data.buffer).includes(0xffc45624) })(document.querySelector('canvas'))";
     browser.call("/se/log", json!({ "type": "browser" })).await;
     browser.open(home).await;
 
