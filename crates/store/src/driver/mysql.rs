@@ -55,8 +55,8 @@ static DEFINITION: Definition = Definition {
     returns_ids: false,
     autocommits: true,
     shows_row_locks: false,
-    // A DELETE is slower than a publish, so in a backlog the relay lists sent rows and deletes them later.
     locks_subqueries: true,
+    // A DELETE is slower than a publish, so in a backlog the relay lists sent rows and deletes them later.
     receipts: true,
 
     // Consumers.

@@ -77,8 +77,10 @@ impl PushCutoff {
     }
 
     /// Like [`Self::prefetch`], before the event is known. A shard's young events need no cut-off, so it reads none.
-    pub(crate) async fn refresh(&self) {
-        if self.shard.is_none() {
+    pub async fn refresh(&self) {
+        // Each claim asks for a refresh, and these must not pile up behind a slow query.
+        let is_reading = self.cutoff.try_lock().is_err();
+        if self.shard.is_none() && !is_reading {
             let _ = self.read_cutoff().await;
         }
     }

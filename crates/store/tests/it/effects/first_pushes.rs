@@ -1,5 +1,6 @@
 //! Which pushes are sent without an in-doubt record, and which records they leave.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,8 +10,10 @@ use consign_core::event::{Event, PUSHED_HEADER};
 use consign_core::outcome::Outcome;
 use consign_store::Outbox;
 use consign_store::effect::internal::{FirstPush, FirstPushes};
+use consign_store::internal::PushCutoff;
 use consign_store::retention::OnSent::Keep;
 use consign_testkit::waiting::wait_for;
+use futures_util::FutureExt;
 
 use super::calls::{NO_ANSWER, Scripted, call, claim, create, done, migrate, settle, write};
 use crate::site::{Place, Site, outbox_on};
@@ -25,6 +28,7 @@ on_every_database!(
 on!(postgres: after_a_claim_with_pushes_the_next_claim_starts_their_lookup);
 on!(sqlite: a_slow_first_push_is_recorded_before_its_response);
 on!(sqlite: a_read_serves_one_push_of_its_own_claim);
+on!(sqlite: a_refresh_of_the_cutoff_does_not_queue_behind_another);
 
 const IN_DOUBT: &str = "SELECT event_id FROM consign_effect_doubt WHERE doubtful_since IS NOT NULL";
 
@@ -201,4 +205,13 @@ impl Conversation for Unresponsive {
     async fn look_up(&mut self, _: &str) -> Result<Option<Answer>, Outcome> {
         Ok(None)
     }
+}
+
+async fn a_refresh_of_the_cutoff_does_not_queue_behind_another(place: Place) {
+    let site = Site::migrated(place).await;
+    let cutoff = PushCutoff::new(site.database().await, "shop", "one", None);
+    let mut running = pin!(cutoff.refresh());
+    running.as_mut().now_or_never();
+
+    assert_eq!(cutoff.refresh().now_or_never(), Some(()));
 }
