@@ -30,6 +30,7 @@ mod exclusive;
 on_every_database!(
     the_event_lifecycle_works_with_every_id_type,
     events_are_postponed_by_different_delays_with_every_id_type,
+    events_of_several_claims_are_settled_together_with_every_id_type,
     an_ordered_relay_works_with_every_id_type,
     producers_append_under_any_kind_of_id,
     numeric_ids_need_a_prefix_and_other_types_need_a_text_column,
@@ -247,6 +248,23 @@ async fn events_are_postponed_by_different_delays_with_every_id_type(place: Plac
         assert_eq!(settle(&shop.outbox, releases.collect()).await, [Settled::Applied; 3], "{form:?}");
 
         assert_eq!(names(&claim(&shop.outbox, 3).await), shop.names([2]), "{form:?}");
+    }
+}
+
+async fn events_of_several_claims_are_settled_together_with_every_id_type(place: Place) {
+    for form in Form::all(place) {
+        let shop = Shop::open(place, form).await;
+        if place == Place::Postgres && form == Form::Uuid {
+            shop.site.run("ALTER TABLE outbox_events ALTER lease_token TYPE UUID USING NULL").await;
+        }
+        shop.insert(3, 7).await;
+        let mut claims = claim(&shop.outbox, 1).await.claims;
+        claims.extend(claim(&shop.outbox, 2).await.claims);
+
+        let answers = settle(&shop.outbox, claims.into_iter().map(sent).collect()).await;
+
+        assert_eq!(answers, [Settled::Applied; 3], "{form:?}");
+        shop.assert_confirmed([1, 3]).await;
     }
 }
 
