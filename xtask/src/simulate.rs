@@ -115,7 +115,8 @@ fn table(document: &Value) -> String {
             Some(seeds) => format!("{} violated on run {seeds}", word(&mutant["invariant"])),
             None => "NOT CAUGHT".into(),
         };
-        let _ = writeln!(text, "{guard:<28}  {place:<6}  {verdict}");
+        let measured = mutant["measured"].as_str().map(|it| format!(": {it}")).unwrap_or_default();
+        let _ = writeln!(text, "{guard:<28}  {place:<6}  {verdict}{measured}");
     }
     for window in each(&document["lab"]["windows"]) {
         let verdict = if window["caught"] == true { "fails as expected" } else { "NOT CAUGHT" };
@@ -140,7 +141,7 @@ mod tests {
             "caught": 1, "of": 2,
             "mutants": [
                 {"guard": "window", "place": "engine", "caught_after_seeds": 7, "invariant": "B7"},
-                {"guard": "chain", "place": "engine", "caught_after_seeds": null, "invariant": null},
+                {"guard": "chain", "place": "engine", "caught_after_seeds": null, "invariant": null, "measured": "1 call"},
             ],
             "lab": {"caught": 0, "of": 1, "windows": [{"guard": "chain", "window": "backlog", "caught": false}]},
         });
@@ -148,6 +149,7 @@ mod tests {
         let table = table(&document);
 
         assert!(table.contains("B7 violated on run 7"), "{table}");
+        assert!(table.contains("NOT CAUGHT: 1 call"), "{table}");
         assert_eq!(table.matches("NOT CAUGHT").count(), 2, "{table}");
         assert!(table.ends_with("caught: 1 of 2, and 0 of 1 in the lab\n"), "{table}");
     }

@@ -12,7 +12,8 @@
 //!   `verification` (lost messages), `progress` (a route that keeps failing), `push` (a consumer's HTTP handlers).
 //! - Recording: [`log`], [`trace`], [`situation`] (coverage of rare situations), [`panics`].
 //! - Results: [`run`], [`report`], [`shrink`] (minimises a failure), [`render`] (prints a trace).
-//! - Mutation testing: [`guard`], and `mutants` behind the feature of the same name.
+//! - Mutation testing: [`guard`], `scripted` (fixed situations of an HTTP destination), and `mutants` behind the feature
+//!   of the same name.
 
 pub mod broker;
 pub mod draw;
@@ -33,6 +34,8 @@ pub mod queue;
 pub mod render;
 pub mod report;
 pub mod run;
+#[cfg(any(test, feature = "mutants"))]
+mod scripted;
 pub mod shrink;
 pub mod situation;
 mod source;

@@ -1,6 +1,6 @@
 //! Mutation testing: disables one guard at a time and checks that the simulator then finds a violation.
 
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
@@ -12,6 +12,7 @@ use crate::guard::StoreGuard;
 use crate::options::{Cut, Options};
 use crate::report::{joined, quoted};
 use crate::run::run_world;
+use crate::scripted::{self, Script};
 use crate::world::World;
 
 /// Number of seeds within which a mutant must be caught.
@@ -84,11 +85,31 @@ pub struct Finding {
     name: &'static str,
     place: &'static str,
     pub caught: Option<(u64, &'static str)>,
+    measurement: Option<Measurement>,
+}
+
+/// What the script of a rule has measured.
+#[derive(Clone, Copy, Debug)]
+struct Measurement {
+    with_rule: u64,
+    without_rule: u64,
+    unit: &'static str,
+}
+
+impl fmt::Display for Measurement {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} {}, instead of {}", self.without_rule, self.unit, self.with_rule)
+    }
 }
 
 impl From<&Verdict> for Finding {
     fn from(verdict: &Verdict) -> Self {
-        Self { name: verdict.mutant.name(), place: verdict.mutant.place(), caught: verdict.caught }
+        Self {
+            name: verdict.mutant.name(),
+            place: verdict.mutant.place(),
+            caught: verdict.caught,
+            measurement: None,
+        }
     }
 }
 
@@ -105,19 +126,15 @@ pub fn run_all_mutants(seeds: u64, threads: usize) -> Vec<Finding> {
         SourceSafeguard::remove(Some(*safeguard));
         let caught = first_violation(seeds, None, Options::has_source_table, World::run_without_pushes);
         SourceSafeguard::remove(None);
-        Finding { name: safeguard.name(), place: "engine", caught }
+        Finding { name: safeguard.name(), place: "engine", caught, measurement: None }
     }));
-    findings.extend(map_in_parallel(HttpSafeguard::ALL, threads, |safeguard| {
-        HttpSafeguard::remove(Some(*safeguard));
-        let caught = first_violation(seeds, None, |_| true, World::run_http);
-        HttpSafeguard::remove(None);
-        Finding { name: safeguard.name(), place: "http", caught }
-    }));
+    findings
+        .extend(map_in_parallel(HttpSafeguard::ALL, threads, |safeguard| run_http_mutant(*safeguard, seeds)));
     findings.extend(map_in_parallel(&OF_PUSHES, threads, |safeguard| {
         remove(Some(*safeguard));
         let caught = first_violation(seeds, None, |_| true, World::run_pushes);
         remove(None);
-        Finding { name: safeguard.name(), place: "push", caught }
+        Finding { name: safeguard.name(), place: "push", caught, measurement: None }
     }));
     findings
 }
@@ -153,6 +170,24 @@ fn run_mutant(mutant: Mutant, seeds: u64) -> Verdict {
     Verdict { mutant, caught }
 }
 
+/// Runs the script of a rule without that rule, or random seeds if it has no script.
+fn run_http_mutant(rule: HttpSafeguard, seeds: u64) -> Finding {
+    let mut finding = Finding { name: rule.name(), place: "http", caught: None, measurement: None };
+    let script = Script::all().find(|script| script.rule == rule).map(|script| (script, script.measure()));
+
+    HttpSafeguard::remove(Some(rule));
+    if let Some((script, with_rule)) = script {
+        let without_rule = script.measure();
+        let is_caught = with_rule <= script.limit && script.limit < without_rule;
+        finding.caught = is_caught.then_some((scripted::SEEDS, "P11"));
+        finding.measurement = Some(Measurement { with_rule, without_rule, unit: script.unit });
+    } else {
+        finding.caught = first_violation(seeds, None, |_| true, World::run_http);
+    }
+    HttpSafeguard::remove(None);
+    finding
+}
+
 /// Returns the number of seeds up to the first violation, and its invariant. It runs only the relevant seeds.
 fn first_violation(
     seeds: u64,
@@ -182,8 +217,9 @@ pub fn findings_json(verdicts: &[Finding]) -> String {
             Some((seeds, invariant)) => (seeds.to_string(), quoted(invariant)),
             None => ("null".into(), "null".into()),
         };
+        let measured = verdict.measurement.map_or("null".into(), |it| quoted(&it.to_string()));
         format!(
-            r#"{{"guard":"{name}","place":"{place}","caught_after_seeds":{seeds},"invariant":{invariant}}}"#
+            r#"{{"guard":"{name}","place":"{place}","caught_after_seeds":{seeds},"invariant":{invariant},"measured":{measured}}}"#
         )
     });
     format!(r#"{{"caught":{caught},"of":{},"mutants":[{}]}}"#, verdicts.len(), joined(mutants))
@@ -204,7 +240,8 @@ pub fn findings_text(verdicts: &[Finding]) -> String {
             None => ("never".into(), "nothing"),
         };
         let Finding { name, place, .. } = verdict;
-        let _ = writeln!(text, "{name:<28}  {place:<6}  {seeds:<12}  {invariant}");
+        let measured = verdict.measurement.map(|it| format!(": {it}")).unwrap_or_default();
+        let _ = writeln!(text, "{name:<28}  {place:<6}  {seeds:<12}  {invariant}{measured}");
     }
     let caught = verdicts.iter().filter(|verdict| verdict.caught.is_some()).count();
     let _ = writeln!(text, "caught: {caught} of {}", verdicts.len());

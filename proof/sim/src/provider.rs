@@ -36,6 +36,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 const OUTAGES_MAX: u64 = 3;
 /// Maximum delay of a healthy event behind failing ones, which look like an outage until a success (P2).
 const DELAY_MAX: Duration = Duration::from_secs(20);
+/// The same for a healthy event in their batch, which the probes find partly by chance.
+const DELAY_IN_BATCH_MAX: Duration = Duration::from_mins(1);
 /// Of the seeds with failing events, one in this many also runs a large batch of them.
 const SEEDS_PER_LARGE_BATCH: u64 = 50;
 /// Time after the last outage by which every event that can finish must have finished (P3).
@@ -64,7 +66,7 @@ impl Symptom {
         Self::Reset,
     ];
 
-    fn outcome(self) -> Outcome {
+    pub(crate) fn outcome(self) -> Outcome {
         let reason = |status| answer_reason(status, "", b"no");
         match self {
             Self::Status(404) => Outcome::Unroutable { code: 404, text: reason(404) },
@@ -413,7 +415,8 @@ impl Run<'_> {
         let error = match to {
             Transition::Sent(_) => {
                 event.status = Status::Sent;
-                let in_time = event.took <= DELAY_MAX || !self.scenario.outages.is_empty();
+                let limit = if row < self.scenario.batch.len() { DELAY_IN_BATCH_MAX } else { DELAY_MAX };
+                let in_time = event.took <= limit || !self.scenario.outages.is_empty();
                 require!(
                     self.log,
                     "P2",

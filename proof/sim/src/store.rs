@@ -89,9 +89,9 @@ impl SimStore {
 
     /// Returns the number of the row with this id.
     pub fn find(&self, id: &EventId) -> Option<usize> {
-        let own = self.rows.get(number(id)).filter(|row| row.given.is_none()).map(|row| row.number);
         let given = |row: &Row| row.given.as_ref().is_some_and(|event| event.id == *id);
-        own.or_else(|| self.rows.iter().position(given))
+        let own = self.rows.get(number(id)).filter(|row| row.given.is_none() || given(row));
+        own.map(|row| row.number).or_else(|| self.rows.iter().position(given))
     }
 
     pub fn row(&self, number: usize) -> &Row {

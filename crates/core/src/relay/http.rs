@@ -5,7 +5,8 @@
 //! `judge` decides what its answer means, with the `evidence` of other calls. Rows stay in their table during an outage
 //! (`wait`), and while the receiver is too slow for them (`throughput`). `kept` follows the handlers that outlast their push.
 //!
-//! A provider's events are one domain, and for pushes each event type is one. These are the rules:
+//! A provider's events are one domain, and for pushes each event type is one. These are the rules, and
+//! `safeguard` has the switches with which the simulator shows why each is needed:
 //!
 //! | Question | Rule | In |
 //! |---|---|---|
@@ -15,16 +16,16 @@
 //! | When may a call start? | While its lease outlasts its timeout. | `queue` |
 //! | What does a failure delay? | Its event. Five failures in a row, a 429, or a 503 with `Retry-After` delay its type. That 503 delays the endpoint if all types fail. | `judge` |
 //! | Which failures open no circuit? | Strikes, and up to 100 first attempts after each answer: a handler's 500, or a harmless failure in the backlog. Nor does a provider's `Retry-After`, once it has sent one for a single event. | `judge`, `domain` |
-//! | Is it an attempt? | Only if it is a *strike*: the event has failed before, and another of its domain has succeeded since. With the user's own limit, any success will do. Never if a handler asks to wait. | `judge`, `evidence` |
+//! | Is it an attempt? | Only if it is a *strike*: the event has failed before, and another of its domain has succeeded since then, and since the latest failed first attempt. With the user's own limit, any success will do. Never if a handler asks to wait. | `judge`, `evidence` |
 //! | Is it a dead letter? | After its attempts and three strikes, or more if another event has recently recovered. A decline needs none. | `judge`, `evidence` |
 //! | How long is an uncounted failure delayed? | By the same backoff again. It grows with the event's age only if no circuit slows the event down. | `judge` |
 //! | When is a circuit probed? | After a pause that doubles, but not after a refused row of the backlog. At once for a row that an operator has made due. | `judge`, `queue` |
 //! | Which row is the probe? | The youngest untried one, every second time an arbitrary one, and otherwise the retry with the fewest strikes. The best and the youngest row come back for each probe, which waits for the best. | `domain`, `queue` |
 //! | Where do the other rows wait? | In the table, for a multiple of the outage so far, or until a `Retry-After` has ended. | `wait` |
-//! | What ends an outage? | Any answer, for all types. Calls pause until the waiting rows are back, and these go oldest first, with the events that failed only in the outage. | `state`, `wait` |
+//! | What ends an outage? | The endpoint's first answer, for all types. A type that then fails alone needs its own success, unless it has the user's limit. Calls pause until the waiting rows are back, and these go oldest first, with the events that failed only in the outage. | `state`, `wait` |
 //! | What about another relay's waiting rows? | A relay wakes them at its start, and after the success of an event that has waited. | `wait` |
 //! | What if the oldest rows keep failing? | After three failures the youngest go first, each time for eight times as many successes. | `domain` |
-//! | What if a receiver is slow or rate-limited? | The relay claims fewer rows. If it must find other rows, it postpones those that cannot start within their lease, and recalls them once there is room. | `throughput` |
+//! | What if a receiver is slow or rate-limited? | The relay claims fewer rows. If it must find other rows, it postpones those that cannot start within their lease, and recalls them once there is room. A type whose calls all hang counts as slow, whatever its earlier pace. | `throughput` |
 //! | What if a push times out? | It keeps its slot until its connection ends, and a late success recalls its row. If all slots are kept, one extra slot serves the other types. | `kept` |
 
 mod domain;

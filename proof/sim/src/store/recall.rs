@@ -1,6 +1,6 @@
 //! Makes postponed rows due early, for a relay that asks for that.
 
-use consign_core::internal::{finish_recall, poll_recall};
+use consign_core::internal::{Recall, finish_recall, poll_recall};
 use consign_core::relay::Relay;
 use consign_core::time::Monotonic;
 
@@ -15,8 +15,20 @@ impl SimStore {
         now: Monotonic,
         relay: &mut Relay<Seeded>,
         last_error: impl Fn(usize) -> Option<&'e String>,
-    ) -> usize {
+    ) -> u32 {
         let Some(recall) = poll_recall(relay, now) else { return 0 };
+        let rows = self.make_due(now, &recall, last_error);
+        finish_recall(relay, now, &recall, rows);
+        rows
+    }
+
+    /// Runs the transaction of a recall, and returns the number of its rows.
+    pub(crate) fn make_due<'e>(
+        &mut self,
+        now: Monotonic,
+        recall: &Recall,
+        last_error: impl Fn(usize) -> Option<&'e String>,
+    ) -> u32 {
         let clock = self.clock(now);
         let is_recalled = |number: &usize| {
             let row = self.row(*number);
@@ -33,7 +45,6 @@ impl SimStore {
         for number in &recalled {
             self.row_mut(*number).available_at = clock;
         }
-        finish_recall(relay, now, &recall, recalled.len().try_into().expect("a run has few rows"));
-        recalled.len()
+        recalled.len().try_into().expect("a run has few rows")
     }
 }

@@ -70,8 +70,7 @@ pub(super) enum CallTurn {
 /// How likely a row is to succeed as a probe; the greatest goes first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum CallRank {
-    /// Fewest strikes (failures while other events succeeded, see `evidence.rs`), then the oldest failure, so that
-    /// every retry becomes the probe at some time.
+    /// Fewest strikes (failures while other events succeeded, see `evidence.rs`), then the oldest failure.
     Retry(Reverse<(u32, Monotonic)>),
     /// An event that was never tried. The fields are [`creation_key_with_id`], or a hash for an arbitrary order.
     Untried(i128, usize, String),
@@ -116,7 +115,8 @@ impl Direction {
         if self.failures == failures_needed {
             self.failures = 0;
             self.reversals += u32::from(has_hung);
-            self.successes_left = Self::GROWTH.saturating_pow(self.reversals);
+            let growth = if HttpSafeguard::ReversalGrowth.is_disabled_by_test() { 1 } else { Self::GROWTH };
+            self.successes_left = growth.saturating_pow(self.reversals);
             self.reversals += 1;
         }
     }
@@ -340,6 +340,7 @@ impl FailureDomain {
         let failed_in_outage = || {
             let failed = self.evidence.last_failure(&claim.event.id, claim.attempt);
             failed.is_some_and(|failed| failed.strikes == 0 && Some(failed.at) <= self.recovered_at)
+                && !HttpSafeguard::KeepsPlace.is_disabled_by_test()
         };
         match (group, self.direction.is_oldest_first()) {
             (EventGroup::New, _) | (EventGroup::Backlog, true) => CallTurn::InOrder,
@@ -353,6 +354,8 @@ impl FailureDomain {
     /// backlog takes an arbitrary one instead, in case healthy events lie between two batches of failing ones.
     pub(super) fn rank(&self, claim: &Claim, group: EventGroup, lease: Duration) -> CallRank {
         let id = &claim.event.id;
+        let is_arbitrary =
+            !self.backlog_probes.is_multiple_of(2) && !HttpSafeguard::ArbitraryProbe.is_disabled_by_test();
         match group {
             _ if self.requested.as_ref() == Some(id) || Safeguard::UntriedProbe.is_disabled_by_test() => {
                 CallRank::Requested
@@ -362,9 +365,10 @@ impl FailureDomain {
                     .evidence
                     .last_failure(id, claim.attempt)
                     .filter(|_| !HttpSafeguard::RetryRank.is_disabled_by_test());
-                CallRank::Retry(Reverse(failed.map(|failed| (failed.strikes, failed.at)).unwrap_or_default()))
+                let (strikes, at) = failed.map(|failed| (failed.strikes, failed.at)).unwrap_or_default();
+                CallRank::Retry(Reverse((strikes, at)))
             }
-            EventGroup::Backlog if !self.backlog_probes.is_multiple_of(2) => {
+            EventGroup::Backlog if is_arbitrary => {
                 let mut hasher = DefaultHasher::new();
                 (id.as_str(), self.backlog_probes).hash(&mut hasher);
                 CallRank::Untried(hasher.finish().into(), 0, String::new())
@@ -381,6 +385,7 @@ impl FailureDomain {
         self.awaited_probe
             .as_ref()
             .is_some_and(|(other, better, until)| now < *until && other != id && better > rank)
+            && !HttpSafeguard::AwaitedProbe.is_disabled_by_test()
     }
 
     /// Remembers the best candidate for the backlog's next probe, which is released for `delay`. The probe waits

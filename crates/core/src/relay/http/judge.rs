@@ -368,7 +368,9 @@ impl<D: RandomSource> Relay<D> {
         }
 
         // An attempt that does not count never lengthens the backoff. No circuit slows these rows down, so their age does.
-        let backs_off_by_age = !blame.counts_attempt && (blame.is_proven || is_busy);
+        let backs_off_by_age = !blame.counts_attempt
+            && (blame.is_proven || is_busy)
+            && !HttpSafeguard::AgeBackoff.is_disabled_by_test();
         let backoff = policy.refused_delay(
             attempt,
             if backs_off_by_age { age } else { Duration::ZERO },
@@ -434,7 +436,8 @@ impl<D: RandomSource> Relay<D> {
 
         // A rejected first attempt leaves nothing in doubt, so keep searching for a healthy event.
         let refused =
-            matches!(failure.kind, FailureKind::Refused | FailureKind::Unroutable | FailureKind::Rejected(_));
+            matches!(failure.kind, FailureKind::Refused | FailureKind::Unroutable | FailureKind::Rejected(_))
+                && !HttpSafeguard::QuickProbes.is_disabled_by_test();
         let backlog_opened = if refused && call.is_probe() && call.group == EventGroup::Backlog {
             domain.backlog_circuit.record_failure_without_backoff(now, pause, &mut self.draw);
             false

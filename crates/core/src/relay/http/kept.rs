@@ -153,7 +153,7 @@ pub fn free_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: Publ
         if matches!(outcome, Outcome::Confirmed(_)) {
             destination.circuit.record_response(now);
             http.record_response(now, call);
-            if relay.waits == Waits::UntilWoken {
+            if relay.waits == Waits::UntilWoken && !HttpSafeguard::LateRecall.is_disabled_by_test() {
                 http.waking.record_late_success(now, slot.event, relay.queued_settlements);
             }
         }

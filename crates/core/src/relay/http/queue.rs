@@ -51,6 +51,7 @@ impl<D: RandomSource> Relay<D> {
         // Just after an outage, the rows that waited in the table must be claimed first, or they would be overtaken. A
         // queue that leaves no room for that claim must get shorter first.
         let awaits_recall = self.http(name).waking.holds_calls(now)
+            && !HttpSafeguard::WakeHold.is_disabled_by_test()
             && self.has_room_for_batch(self.destinations[name].waiting.len());
         loop {
             if now >= self.destinations[name].policy.http().schedule.valid_until {
@@ -125,7 +126,9 @@ impl<D: RandomSource> Relay<D> {
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
         let id = destination.policy.http_mut().domain_of(now, &self.routes, name, claim.event());
         // An operator or a recall has made this released row due ahead of time, so it may probe at once.
-        if destination.policy.http_mut().has_returned_early(now, claim) {
+        if destination.policy.http_mut().has_returned_early(now, claim)
+            && !HttpSafeguard::RequestedProbe.is_disabled_by_test()
+        {
             destination.policy.http_mut()[id].request_probe(now, claim, self.settings.lease);
         }
         let domain = &destination.policy.http()[id];
@@ -158,7 +161,8 @@ impl<D: RandomSource> Relay<D> {
             } else {
                 blocked.entry((domain, group.is_risky())).or_default()
             };
-            let is_stalled = self.http(name).is_stalled(domain);
+            let is_stalled =
+                self.http(name).is_stalled(domain) && !HttpSafeguard::StalledTypes.is_disabled_by_test();
             rows.push(ReviewedRow { claim, route, domain, group, turn, is_stalled });
         }
         for ((domain, _), rows) in blocked {
@@ -198,7 +202,8 @@ impl<D: RandomSource> Relay<D> {
         let best_group = rows[best].group;
         // An earlier review may have released an even better row, for which the backlog's probe waits.
         let best_may_probe = best_group == EventGroup::New || !domain.awaits_better(now, &best_id, &rank);
-        let youngest = record_youngest_of_backlog(domain, &rows, lease);
+        let youngest = record_youngest_of_backlog(domain, &rows, lease)
+            .filter(|_| !HttpSafeguard::YoungestReturns.is_disabled_by_test());
 
         let mut kept = None;
         let mut backlog_probe_delay = None;
@@ -240,7 +245,10 @@ impl<D: RandomSource> Relay<D> {
         let hangs = |call: &CallRole| {
             call.group.is_risky() && http[call.domain].throughput.is_overdue(now, call.started)
         };
-        if rows.len() <= rows_max || !http.calls.values().any(hangs) {
+        if rows.len() <= rows_max
+            || !http.calls.values().any(hangs)
+            || HttpSafeguard::HangingRelease.is_disabled_by_test()
+        {
             return;
         }
 
@@ -299,12 +307,16 @@ fn sort_by_turn(rows: &mut [ReviewedRow], lease: Duration) {
         return;
     }
 
-    keep_aggregates_together(rows);
+    if !HttpSafeguard::AggregatesTogether.is_disabled_by_test() {
+        keep_aggregates_together(rows);
+    }
     // The sort is stable, so new events and retries stay in the order of their claims.
     let class = |row: &ReviewedRow| (row.turn, row.group == EventGroup::New);
     rows.sort_by(|one, other| {
         class(one).cmp(&class(other)).then_with(|| match one.turn {
-            CallTurn::InOrder if one.group.is_risky() => {
+            CallTurn::InOrder
+                if one.group.is_risky() && !HttpSafeguard::OldestFirst.is_disabled_by_test() =>
+            {
                 creation_key(&one.claim, lease).cmp(&creation_key(&other.claim, lease))
             }
             CallTurn::Reversed => {

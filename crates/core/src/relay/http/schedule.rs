@@ -167,7 +167,9 @@ impl HttpPolicy {
 
         // Risky calls may hang until their deadline, so they leave one slot to new events, unless there is only one.
         let risky_calls = risky().count();
-        if risky_calls >= self.shared_slots().saturating_sub(1).max(1) {
+        if risky_calls >= self.shared_slots().saturating_sub(1).max(1)
+            && !HttpSafeguard::SlotForNewEvents.is_disabled_by_test()
+        {
             return first_new(CallTurn::Probe).or(new);
         }
 

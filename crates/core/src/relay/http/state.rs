@@ -224,9 +224,15 @@ impl HttpPolicy {
         let mut has_waiting_rows = false;
         for domain in &mut self.domains {
             // A call that began before the failures does not show that they have ended.
-            let is_first_answer = |since| earlier_answer < Some(since) && call.started >= since;
+            let is_first_answer = |since| {
+                earlier_answer < Some(since)
+                    && call.started >= since
+                    && !HttpSafeguard::ResumeAllTypes.is_disabled_by_test()
+            };
             // Events with a limit must use up their attempts while the endpoint works.
-            let must_be_tried = domain.has_attempt_limit && !domain.is_healthy();
+            let must_be_tried = domain.has_attempt_limit
+                && !domain.is_healthy()
+                && !HttpSafeguard::LimitedTypes.is_disabled_by_test();
             if domain.failing_since.is_some_and(|since| is_first_answer(since) || must_be_tried) {
                 domain.close_circuits(now);
                 has_changed = true;

@@ -86,7 +86,10 @@ impl Throughput {
 
     /// Discards the measurement if the provider has stopped succeeding.
     pub(super) fn expire(&mut self, now: Monotonic) {
-        if !self.durations.is_empty() && self.is_overdue(now, self.last_success) {
+        if !self.durations.is_empty()
+            && self.is_overdue(now, self.last_success)
+            && !HttpSafeguard::PaceExpires.is_disabled_by_test()
+        {
             self.durations.clear();
             self.total = Duration::ZERO;
         }
@@ -153,7 +156,7 @@ impl<D: RandomSource> Relay<D> {
     /// Schedules a surplus row, and returns its delay. Returns `None` unless the domain works and is measured, and the
     /// relay can recall rows.
     fn surplus_delay(&mut self, now: Monotonic, name: &DestinationName, id: DomainId) -> Option<Duration> {
-        if self.recall == RecallState::Impossible {
+        if self.recall == RecallState::Impossible || HttpSafeguard::Surplus.is_disabled_by_test() {
             return None;
         }
         let pace = self.measured_pace(name, id)?;
@@ -219,7 +222,11 @@ impl<D: RandomSource> Relay<D> {
         let batch_rows = self.sizes().batch_rows;
         let can_recall = self.recall != RecallState::Impossible;
         let domain = &mut self.http(name)[id];
-        if !can_recall || !domain.is_rate_limited || now >= domain.paused_until {
+        if !can_recall
+            || !domain.is_rate_limited
+            || now >= domain.paused_until
+            || HttpSafeguard::PausedSurplus.is_disabled_by_test()
+        {
             return None;
         }
 
@@ -253,7 +260,8 @@ impl<D: RandomSource> Relay<D> {
         let started = http.calls.values().filter(|call| call.domain == id).map(|call| call.started).max()?;
         let is_stuck =
             http.calls.len() >= http.shared_slots() && http[id].throughput.is_overdue(now, started);
-        self.pace(name, id, now.since(started)).filter(|_| is_stuck)
+        self.pace(name, id, now.since(started))
+            .filter(|_| is_stuck && !HttpSafeguard::HangingPace.is_disabled_by_test())
     }
 
     /// Returns the pace of a domain whose calls take this `duration`, unless a circuit is open.
@@ -281,7 +289,8 @@ impl<D: RandomSource> Relay<D> {
         let destination = &self.destinations[name];
         let capacity = self.measured_pace(name, destination.policy.http().only_domain()?)?.capacity;
         let waiting = destination.waiting.len();
-        u32::try_from(if waiting > capacity / 2 { 0 } else { capacity - waiting }).ok()
+        let room = if waiting > capacity / 2 { 0 } else { capacity - waiting };
+        u32::try_from(room).ok().filter(|_| !HttpSafeguard::ClaimAtPace.is_disabled_by_test())
     }
 
     /// Returns a recall that fills half of a domain's queue, if that queue is nearly empty.
@@ -296,7 +305,9 @@ impl<D: RandomSource> Relay<D> {
         let http = destination.policy.http();
         let may_have_surplus = |id: &DomainId| {
             let is_only_provider = self.destinations.len() == 1 && http.domain_ids().count() == 1;
-            !is_only_provider && !http[*id].throughput.is_all_recalled
+            !is_only_provider
+                && !http[*id].throughput.is_all_recalled
+                && !HttpSafeguard::SurplusRecall.is_disabled_by_test()
         };
         let batch_rows = self.sizes().batch_rows.min(self.claim_limit.rows) as usize;
         let (id, capacity) = http.domain_ids().filter(may_have_surplus).find_map(|id| {

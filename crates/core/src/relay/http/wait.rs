@@ -19,6 +19,7 @@ use crate::route::DestinationName;
 use crate::time::{Monotonic, RandomSource};
 
 use super::domain::EventGroup;
+use super::safeguard::HttpSafeguard;
 use super::state::DomainId;
 
 /// The shortest pause of a circuit after its jitter, and so the least that a released probe has waited.
@@ -76,7 +77,7 @@ impl Waking {
     /// The new process may have the corrected config, so it does not leave the rows of an earlier one waiting.
     pub(super) fn at_start() -> Self {
         Self {
-            wanted: Some(Wanted::Leftovers),
+            wanted: (!HttpSafeguard::WakeAtStart.is_disabled_by_test()).then_some(Wanted::Leftovers),
             not_before: Monotonic::default(),
             has_found_rows: false,
             pause_if_empty: Duration::ZERO,
@@ -113,7 +114,9 @@ impl Waking {
     /// shows that it has waited may have been released as a probe by another relay, which then has postponed others
     /// too.
     pub(super) fn record_response(&mut self, age: Duration) {
-        if age >= PROBE_WAIT_MIN || self.has_found_rows {
+        if (age >= PROBE_WAIT_MIN || self.has_found_rows)
+            && !HttpSafeguard::WakeAfterSuccess.is_disabled_by_test()
+        {
             self.wanted.get_or_insert(Wanted::Leftovers);
         }
     }
@@ -199,7 +202,11 @@ impl<D: RandomSource> Relay<D> {
         // A `Retry-After` is in force, or the destination is unavailable. The row then gets no mark.
         let is_paused = now < domain.paused_until || destination.circuit.forbids_probes(now);
         // Set only if the row gets the mark, so that a recall can wake it.
-        let outage = domain.outage(now).filter(|_| self.waits == Waits::UntilWoken && !is_paused);
+        let outage = domain.outage(now).filter(|_| {
+            self.waits == Waits::UntilWoken
+                && !is_paused
+                && !HttpSafeguard::Postponement.is_disabled_by_test()
+        });
         let delay = match (outage, until) {
             (None, _) => destination.return_delay(now, wait),
             (Some(_), WaitUntil::NextProbe) => probe_at.map_or(wait, |at| at.since(now).max(wait)),
