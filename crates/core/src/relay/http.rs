@@ -20,7 +20,7 @@
 //! | Is it a dead letter? | After its attempts and three strikes, or more if another event has recently recovered. A decline needs none. | `judge`, `evidence` |
 //! | How long is an uncounted failure delayed? | By the same backoff again. It grows with the event's age only if no circuit slows the event down. | `judge` |
 //! | When is a circuit probed? | After a pause that doubles, but not after a refused row of the backlog. At once for a row that an operator has made due. | `judge`, `queue` |
-//! | Which row is the probe? | The youngest untried one, every second time an arbitrary one, and otherwise the retry with the fewest strikes. The best and the youngest row come back for each probe, which waits for the best. | `domain`, `queue` |
+//! | Which row is the probe? | The youngest untried one, and otherwise the retry with the fewest strikes. Every second time, an arbitrary untried one, and otherwise the oldest failure. The best and the youngest row come back for each probe, which waits for the best. | `domain`, `queue` |
 //! | Where do the other rows wait? | In the table, for a multiple of the outage so far, or until a `Retry-After` has ended. | `wait` |
 //! | What ends an outage? | The endpoint's first answer, for all types. A type that then fails alone needs its own success, unless it has the user's limit. Calls pause until the waiting rows are back, and these go oldest first, with the events that failed only in the outage. | `state`, `wait` |
 //! | What about another relay's waiting rows? | A relay wakes them at its start, and after the success of an event that has waited. | `wait` |

@@ -351,7 +351,8 @@ impl FailureDomain {
     }
 
     /// The youngest untried event is the least likely to share the cause of the failures. Every second probe of the
-    /// backlog takes an arbitrary one instead, in case healthy events lie between two batches of failing ones.
+    /// backlog takes an arbitrary one instead, in case healthy events lie between two batches of failing ones. That probe
+    /// also ignores strikes, so that every retry has its turn.
     pub(super) fn rank(&self, claim: &Claim, group: EventGroup, lease: Duration) -> CallRank {
         let id = &claim.event.id;
         let is_arbitrary =
@@ -366,7 +367,7 @@ impl FailureDomain {
                     .last_failure(id, claim.attempt)
                     .filter(|_| !HttpSafeguard::RetryRank.is_disabled_by_test());
                 let (strikes, at) = failed.map(|failed| (failed.strikes, failed.at)).unwrap_or_default();
-                CallRank::Retry(Reverse((strikes, at)))
+                CallRank::Retry(Reverse((if is_arbitrary { 0 } else { strikes }, at)))
             }
             EventGroup::Backlog if is_arbitrary => {
                 let mut hasher = DefaultHasher::new();

@@ -7,7 +7,7 @@ use consign_core::internal::{POSTPONEMENT_MAX, limit_push_attempts};
 use consign_core::outcome::{Outcome, answer_reason};
 
 use super::system::{SLOW_TYPE, System, app, routes, unavailable};
-use crate::harness::{millis, refused, seconds, timed_out};
+use crate::harness::{confirmed, millis, refused, seconds, timed_out};
 
 const TYPES: [&str; 3] = ["Created", "Paid", "Mail"];
 
@@ -198,6 +198,26 @@ fn probes_resume_within_five_minutes_if_their_candidates_are_discarded() {
     system.run(POSTPONEMENT_MAX);
 
     assert_eq!((system.pending.len(), system.dead), (0, 0));
+}
+
+#[test]
+fn a_healthy_event_with_a_strike_is_probed_beside_a_failing_one_that_has_none() {
+    let mut system = System::new(&[]);
+    let outage_ends = system.now.plus(seconds(60));
+    system.receiver = Box::new(move |now, publish| {
+        let id = publish.event.id.as_str();
+        let succeeds = id == "1" || id == "0" && now > outage_ends;
+        (Duration::ZERO, if succeeds { confirmed() } else { unavailable(None) })
+    });
+    for pause in [millis(100), seconds(3)] {
+        system.insert("Mail", 1);
+        system.run(pause);
+    }
+    system.insert("Mail", 1);
+
+    system.run(seconds(1200));
+
+    assert_eq!((system.rows[0].attempts, system.delivered), (1, vec![1, 0]));
 }
 
 #[test]
