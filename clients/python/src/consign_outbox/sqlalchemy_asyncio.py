@@ -116,8 +116,18 @@ class Inbox(BaseInbox[Session]):
         This starts an event loop, so do not await it.
         """
         with exiting_on_error():
-            asyncio.run(self._invoke(parse_command_line(arguments, options)))
+            asyncio.run(self._invoke_and_disconnect(parse_command_line(arguments, options)))
         sys.exit(0)
+
+    async def _invoke_and_disconnect(self, invocation: Invocation) -> None:
+        """aiomysql prints a traceback for each pooled connection that outlives its event loop."""
+        try:
+            await self._invoke(invocation)
+        finally:
+            with suppress(Exception):  # a session may have no single engine, or need an `around` hook
+                engine = _resolve(self._sessions()).bind
+                if isinstance(engine, AsyncEngine):
+                    await engine.dispose()
 
     async def _invoke(self, invocation: Invocation) -> None:
         supervisor = await util.greenlet_spawn(self._create_supervisor, invocation)
