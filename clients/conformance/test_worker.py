@@ -301,8 +301,6 @@ def test_second_signal_ends_both_processes_at_once(site: Site) -> None:
         return is_running(child)
 
     site.until("consign to end", signal_again, False)
-    if site.program.library == "asyncio":  # Python waits for the thread in which that program's handler waits
-        site.release()
 
     assert worker.wait() != 0
     assert site.effects() == []
@@ -499,7 +497,6 @@ def test_move_to_the_printed_config_and_back_repeats_nothing(site: Site) -> None
     assert (site.effects(), set(site.events().values()), site.markers()) == (jobs, {"SENT"}, markers)
 
 
-@everywhere
 @everywhere
 @pytest.mark.only_worker(language="python", database="postgres")
 def test_sys_exit_in_a_handler_is_logged_and_ends_no_other_handler(site: Site) -> None:

@@ -22,14 +22,22 @@ Job = dict[str, Any]
 
 def begin(job: Job) -> list[str]:
     """Returns the job's statements."""
+    announce(job)
+    if "wait_for" in job:
+        wait_for(job["wait_for"])
+    return decide(job)
+
+
+def announce(job: Job) -> None:
     if job.get("fork") and os.fork() == 0:
         wait_for(job["fork"])
         os._exit(0)
     if "started" in job:
         with open(job["started"], "a") as file:
             file.write(f"{os.getpid()}\n")
-    if "wait_for" in job:
-        wait_for(job["wait_for"])
+
+
+def decide(job: Job) -> list[str]:
     if job.get("exit"):
         sys.exit(3)
     if job.get("reject"):
@@ -77,7 +85,11 @@ def on_asyncio() -> None:
     from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
     async def handler(db: AsyncSession, job: Job) -> None:
-        for sql in await asyncio.to_thread(begin, job):
+        await asyncio.to_thread(announce, job)
+        # Python would not exit while a thread waits for the file.
+        while "wait_for" in job and not await asyncio.to_thread(os.path.exists, job["wait_for"]):
+            await asyncio.sleep(0.02)
+        for sql in decide(job):
             await db.execute(text(sql))
 
     url = URL.replace("+pymysql", "+aiomysql").replace("+psycopg", "+asyncpg")
@@ -90,7 +102,8 @@ def on_psycopg() -> None:
     from consign_outbox.psycopg import Inbox
     from psycopg_pool import ConnectionPool
 
-    with ConnectionPool(URL.replace("+psycopg", ""), min_size=1, max_size=10) as pool:
+    # SQLAlchemy leaves a password's spaces as they are, and libpq refuses them.
+    with ConnectionPool(URL.replace("+psycopg", "").replace(" ", "%20"), min_size=1, max_size=10) as pool:
         inbox = Inbox(NAME, pool.connection, schema=SCHEMA)
         register(inbox, lambda db, job: [db.execute(sql) for sql in begin(job)])
         inbox.main(**OPTIONS)
