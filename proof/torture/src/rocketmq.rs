@@ -1,10 +1,12 @@
 //! Reads the topics of a RocketMQ 4 cluster, and changes the role of its masters.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use consign_rocketmq::admin::{Admin, AdminOptions};
 use consign_testkit::rocketmq::set_broker_option;
+use consign_testkit::waiting::{PATIENCE, poll};
 use tokio::time::timeout;
 
 use crate::audit::Received;
@@ -25,7 +27,15 @@ pub struct Cluster {
 impl Cluster {
     pub async fn connect(name_server: &str) -> Result<Self> {
         let admin = Admin::new(AdminOptions { deadline: QUERY_TIMEOUT, ..AdminOptions::new(name_server)? });
-        let masters = admin.masters().await?.iter().map(|it| it.address.parse()).collect::<Result<_, _>>()?;
+        let mut masters = Vec::new();
+        for master in admin.masters().await? {
+            // Just after its start, a broker of version 4 answers this request with an exception, which `init` reports.
+            let has_status = async || admin.runtime(&master.address).await.ok();
+            poll(PATIENCE, Duration::from_millis(100), has_status)
+                .await
+                .context("a master has no runtime status")?;
+            masters.push(master.address.parse()?);
+        }
         Ok(Self { admin, masters })
     }
 
