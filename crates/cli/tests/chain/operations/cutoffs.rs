@@ -1,5 +1,7 @@
 //! The cut-off of a marker purge, with delayed events, wrong clocks and direct pushes.
 
+use std::cell::Cell;
+
 use super::direct_pushes::pushing;
 use super::pushes::Handler;
 use crate::harness::child::drain;
@@ -117,8 +119,14 @@ async fn a_future_cutoff_is_reported_and_can_be_overruled(deployment: Deployment
     let finding = doctor_finding(config, CODE).unwrap();
     deployment.run(finding["fix"].as_str().unwrap().split('`').nth(1).unwrap()).await;
     assert_eq!(doctor_finding(config, CODE), None);
-    deployment.insert_payment("e-2", 2, 7, 1).await;
-    deployment.until(WAIT_LIMIT, POINTS, 101).await;
+    // The consumer caches the cut-off briefly, so the first events may still be held.
+    let orders = Cell::new(2);
+    let is_applied = async || {
+        let order = orders.replace(orders.get() + 1);
+        deployment.insert_payment(&format!("e-{order}"), order, 7, 1).await;
+        deployment.number(POINTS).await > 100
+    };
+    deployment.eventually(WAIT_LIMIT, "a new event is applied", is_applied).await;
 }
 
 async fn an_old_direct_push_waits_for_an_operator(deployment: Deployment) {
