@@ -14,7 +14,7 @@ cargo xtask kafka-toolchain
 
 case $1 in
 ci) ;;
-full) cargo install --locked cargo-deny cargo-semver-checks ;;
+full) cargo install --locked cargo-deny ;;
 dist) packaging/install-tools.sh ;;
 *)
     echo "unknown workflow $1: use ci, full or dist" >&2

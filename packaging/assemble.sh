@@ -43,7 +43,7 @@ mkdir -p $share/man/man1
 "$binary" man $share/man/man1 >/dev/null
 put $share/man/man8/consignctl.8 <"$packaging/consignctl.8"
 put $doc/changelog <"$repository/CHANGELOG.md"
-install -m 644 "$repository"/{README.md,docs/operations/{upgrade,unpublished-builds}.md,LICENSE-APACHE,LICENSE-MIT} $doc
+install -m 644 "$repository"/{README.md,docs/operations/upgrade.md,LICENSE-APACHE,LICENSE-MIT} $doc
 gzip -9n $share/man/man?/* $doc/changelog
 
 # The tarball has the layout of /usr/local.

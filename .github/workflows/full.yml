@@ -19,8 +19,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The step `semver` needs the commit of the last release.
-          fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v5
         with: { node-version: "20" }

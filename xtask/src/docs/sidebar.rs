@@ -16,8 +16,6 @@ const FRONT: [(&str, &str); 3] =
     [("Overview", "README.md"), ("概览", "README.zh-CN.md"), ("Contents", CONTENTS)];
 /// This page has its own list, whose pages are nested below it.
 const DECISIONS: &str = "docs/internals/README.md";
-/// This page stays outside the navigation. mdBook builds only listed pages, so it comes last, and `manual.css` hides it.
-const HIDDEN: &str = "docs/operations/unpublished-builds.md";
 
 /// Returns the text of `SUMMARY.md`. Fails unless it has every Markdown file exactly once.
 pub fn summary(repository: &Files) -> Result<String> {
@@ -27,9 +25,6 @@ pub fn summary(repository: &Files) -> Result<String> {
         sidebar.add_page("", title, Path::new(page))?;
     }
     sidebar.add_list(CONTENTS, 0)?;
-    if repository.contains_key(Path::new(HIDDEN)) {
-        sidebar.add_page("\n", "Upgrade from an unpublished build", Path::new(HIDDEN))?;
-    }
 
     let omitted: Vec<_> = sidebar.unlisted.iter().map(|page| page.to_string_lossy()).collect();
     ensure!(omitted.is_empty(), "the sidebar omits {}; list every page in {CONTENTS}", omitted.join(", "));
