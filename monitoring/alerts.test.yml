@@ -620,20 +620,17 @@ tests:
           - { labels: '{alertname="ConsumerStuck",consumer="stopped",severity="ticket"}', value: 1 }
           - { labels: '{alertname="QueueMissing",consumer="queue-deleted",severity="ticket"}', value: 1 }
 
-  - name: next to an earlier release, only the consumers that are known to be external stop paging
+  - name: only the consumers that are known to be external stop paging
     interval: 1m
     input_series:
       - { series: 'consign_build_info{job="shop"}', values: "1x30" }
-      # The only new process restarts.
-      - { series: 'consign_consumer_external{job="shop",consumer="external",instance="new"}', values: "1x9 stale _x3 1x16" }
-      - { series: 'consign_queue_offset{job="shop",consumer="external",instance="new"}', values: "0+9x9 stale _x3 126+9x16" }
-      - { series: 'consign_queue_messages{job="shop",consumer="external",instance="old"}', values: "2x30" }
-      - { series: 'consign_unapplied_events{job="shop",consumer="external",instance="old",kind="missing"}', values: "5x30" }
-      - { series: 'consign_consumer_external{job="shop",consumer="own",instance="new"}', values: "0x30" }
-      - { series: 'consign_unapplied_events{job="shop",consumer="own",instance="old",kind="missing"}', values: "5x30" }
-      - { series: 'consign_consumer_external{job="shop",consumer="own:pushed",instance="new"}', values: "0x30" }
-      - { series: 'consign_unapplied_events{job="shop",consumer="own:pushed",instance="new",kind="missing"}', values: "5x30" }
-      - { series: 'consign_unapplied_events{job="shop",consumer="unmarked",instance="old",kind="overdue"}', values: "5x30" }
+      - { series: 'consign_consumer_external{job="shop",consumer="external"}', values: "1x30" }
+      - { series: 'consign_unapplied_events{job="shop",consumer="external",kind="missing"}', values: "5x30" }
+      - { series: 'consign_consumer_external{job="shop",consumer="own"}', values: "0x30" }
+      - { series: 'consign_unapplied_events{job="shop",consumer="own",kind="missing"}', values: "5x30" }
+      - { series: 'consign_consumer_external{job="shop",consumer="own:pushed"}', values: "0x30" }
+      - { series: 'consign_unapplied_events{job="shop",consumer="own:pushed",kind="missing"}', values: "5x30" }
+      - { series: 'consign_unapplied_events{job="shop",consumer="unmarked",kind="overdue"}', values: "5x30" }
       - { series: 'consign_consumer_external{job="shop",consumer="became-own",instance="a"}', values: "1x5 stale" }
       - { series: 'consign_consumer_external{job="shop",consumer="became-own",instance="b"}', values: "_x5 0x25" }
       - { series: 'consign_unapplied_events{job="shop",consumer="became-own",instance="b",kind="missing"}', values: "_x5 5x25" }

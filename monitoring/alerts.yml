@@ -7,14 +7,9 @@
 groups:
   - name: consign
     rules:
-      # The consumers with `external = true`. Earlier releases do not export the mark, so the last one outlasts a restart
-      # of the only process that does. If running processes disagree, the consumer counts as consign's own.
+      # The consumers with `external = true`. If running processes disagree, the consumer counts as consign's own.
       - record: consign:external_consumer
-        expr: |
-          (
-            min by (job, consumer) (consign_consumer_external)
-            or min by (job, consumer) (last_over_time(consign_consumer_external[1h]))
-          ) == 1
+        expr: min by (job, consumer) (consign_consumer_external) == 1
 
       - alert: ProcessDown
         expr: |
