@@ -164,3 +164,48 @@ pub enum Lookup {
     /// No information, with the reason.
     Unknown(&'static str),
 }
+
+/// Returns the number of messages that a group has not read, or `None` if its topic does not exist.
+pub fn total_lag(offsets: &[GroupOffsets]) -> Option<u64> {
+    offsets.iter().map(|it| it.end.saturating_sub(it.next)).reduce(u64::saturating_add)
+}
+
+/// A broker's answer to a login. The `try_login` functions return an error if there is no answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoginAnswer {
+    /// The broker accepts the credentials, or needs none. The account may still lack permissions.
+    Accepted,
+    Refused,
+}
+
+/// The error of a broker that is available, but does not report on one queue. That queue may exist.
+#[derive(Debug, thiserror::Error)]
+pub enum QueueRefusal {
+    /// An account that only publishes needs no access to queues, so this is no outage.
+    #[error("{0}")]
+    Denied(String),
+    /// For example, the queue's node is down.
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// Returns whether an error is a [`QueueRefusal::Denied`].
+pub fn is_queue_denied(error: &anyhow::Error) -> bool {
+    matches!(error.downcast_ref(), Some(QueueRefusal::Denied(_)))
+}
+
+/// Returns whether a topology could not be applied only because the broker is down or starting. A refused login is
+/// no outage.
+pub fn is_broker_outage(error: &anyhow::Error) -> bool {
+    let adapters: &[fn(&anyhow::Error) -> bool] = &[
+        #[cfg(feature = "aws")]
+        |error| error.downcast_ref().is_some_and(crate::aws::failure::AwsFailure::is_unavailable),
+        #[cfg(feature = "kafka")]
+        |error| error.downcast_ref().is_some_and(crate::kafka::KafkaError::is_unreachable),
+        #[cfg(feature = "rabbitmq")]
+        |error| matches!(error.downcast_ref(), Some(crate::rabbitmq::TopologyError::Unavailable(_))),
+        #[cfg(feature = "rocketmq")]
+        |error| error.downcast_ref().is_some_and(crate::rocketmq::administration::is_outage),
+    ];
+    adapters.iter().any(|is_outage| is_outage(error))
+}

@@ -12,10 +12,10 @@
 //! A Rust service passes an [`AwsBroker`] to `Consign::custom_broker`. The format of the messages is in
 //! `docs/guides/aws.md`.
 
-pub(crate) mod administration;
+pub mod administration;
 mod connection;
 mod credentials;
-pub(crate) mod destination;
+pub mod destination;
 pub(crate) mod failure;
 pub mod login;
 mod message;

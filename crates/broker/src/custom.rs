@@ -136,7 +136,8 @@ impl CustomDestination {
         Self { binding_failure: AssertUnwindSafe(Box::new(read)), ..self }
     }
 
-    pub(crate) fn binding_failure(&self) -> Option<String> {
+    /// Returns why a configured queue may be missing messages that the destination confirms.
+    pub fn binding_failure(&self) -> Option<String> {
         (self.binding_failure.0)()
     }
 }

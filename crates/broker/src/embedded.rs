@@ -9,9 +9,9 @@
 //! not interrupt the transaction. Commands that arrive during a commit share the next transaction.
 
 mod administration;
-pub(crate) mod destination;
+pub mod destination;
 mod file;
-pub(crate) mod search;
+pub mod search;
 mod source;
 mod statement;
 mod writer;

@@ -102,7 +102,7 @@ pub(crate) fn lean_headers(event: &Event) -> Headers {
     let mut headers = event.headers.clone();
     // This header says when a delayed event became due. It only corrects the CloudEvents `time`, which is not sent
     // here.
-    headers.retain(|(name, _)| name != consign_core::internal::DUE_HEADER);
+    headers.retain(|(name, _)| name != consign_core::due::DUE_HEADER);
     if event.payload.is_none() {
         headers.retain(|(name, _)| name != NULL_PAYLOAD);
         headers.push((NULL_PAYLOAD.to_owned(), "1".to_owned()));
@@ -213,4 +213,18 @@ pub(crate) mod tests {
         assert_eq!(rfc3339(4_107_542_400_000_000).unwrap(), "2100-03-01T00:00:00.000000Z");
         assert_eq!(rfc3339(i64::MAX), None);
     }
+}
+
+/// A message as a broker receives it. Each adapter's `preview` builds it with the code that publishes, or returns the
+/// reason why the adapter would reject the event.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WireMessage {
+    /// Where it goes, in the broker's terms: `topic`, `queue`, `exchange`, `routing_key` or `url`.
+    pub address: Vec<(&'static str, String)>,
+    /// The key that selects a partition or queue, or the message group of a FIFO queue or topic.
+    pub key: Option<String>,
+    pub headers: Headers,
+    pub properties: Vec<(&'static str, String)>,
+    /// `None` is Kafka's tombstone.
+    pub body: Option<Vec<u8>>,
 }

@@ -12,13 +12,13 @@ mod body;
 mod connection;
 mod guard;
 mod proxy;
-pub(crate) mod request;
+pub mod request;
 mod rules;
 mod signing;
-pub(crate) mod slots;
+pub mod slots;
 #[cfg(test)]
 mod tests;
-pub(crate) mod url;
+pub mod url;
 #[cfg(test)]
 mod wire_tests;
 
@@ -27,8 +27,8 @@ use std::time::{Duration, SystemTime};
 
 use consign_core::effect::{Answer, Conversation, Reply, SecondCopy, Terms};
 use consign_core::event::Event;
-use consign_core::internal::SLOT_KEPT_MAX;
 use consign_core::outcome::{Outcome, UnknownReason};
+use consign_core::relay::http::kept::SLOT_KEPT_MAX;
 use consign_core::route::{DestinationName, Limits};
 use tokio::sync::SemaphorePermit;
 use tokio::time::Instant;

@@ -6,13 +6,13 @@
 //! - [`Admin`] reads lag and finds records, and [`Topology`] creates and checks topics with it.
 //! - [`Administration`] serves the operator's commands.
 
-pub(crate) mod admin;
+pub mod admin;
 mod administration;
 mod connection;
-pub(crate) mod destination;
-pub(crate) mod inspect;
+pub mod destination;
+pub mod inspect;
 mod source;
-pub(crate) mod topology;
+pub mod topology;
 
 pub use admin::Admin;
 pub use administration::Administration;

@@ -19,8 +19,6 @@ pub mod embedded;
 pub mod envelope;
 #[cfg(feature = "http")]
 pub mod http;
-#[doc(hidden)]
-pub mod internal;
 #[cfg(feature = "kafka")]
 pub mod kafka;
 #[cfg(feature = "rabbitmq")]

@@ -13,7 +13,7 @@
 //!
 //! Connections reconnect automatically, with jitter. Each new connection has a new incarnation number.
 
-pub(crate) mod administration;
+pub mod administration;
 mod connection;
 mod consumer;
 mod denied_keys;
@@ -21,13 +21,13 @@ mod denied_keys;
 mod fuzz;
 mod mapping;
 mod outcome;
-pub(crate) mod properties;
-pub(crate) mod publisher;
+pub mod properties;
+pub mod publisher;
 mod rebinding;
 mod requeue;
-pub(crate) mod resend;
+pub mod resend;
 mod server;
-pub(crate) mod single_active;
+pub mod single_active;
 mod topology;
 
 pub use administration::Administration;

@@ -21,15 +21,15 @@
 //!   brokers directly, and all administration uses it.
 //! - A *consumer group* shares the messages of a topic. A *message group* is the ordering key of FIFO messages.
 
-pub(crate) mod administration;
+pub mod administration;
 mod consumer;
-pub(crate) mod dead_topic;
-pub(crate) mod derived_ids;
-pub(crate) mod destination;
-pub(crate) mod login;
-pub(crate) mod message_id;
+pub mod dead_topic;
+pub mod derived_ids;
+pub mod destination;
+pub mod login;
+pub mod message_id;
 mod message_index;
-pub(crate) mod property;
+pub mod property;
 mod topology;
 mod transaction;
 

@@ -7,7 +7,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgMatches, CommandFactory};
-use consign_operations::internal::{set_config_flag, set_user_command};
+use consign_operations::output::config_flag::{set_config_flag, set_user_command};
 
 use crate::Cli;
 

@@ -5,7 +5,7 @@ mod journal;
 use std::fmt;
 use std::io::{self, Write};
 
-use consign_operations::internal::{with_user_command, with_user_command_in_json};
+use consign_operations::output::config_flag::{with_user_command, with_user_command_in_json};
 use consign_operations::output::{self, printable};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::RecordFields;

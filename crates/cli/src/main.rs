@@ -35,7 +35,8 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use consign_config::ConfigError;
 use consign_operations::age;
 use consign_operations::output::{self, Exit};
-use consign_socket::internal::lookup::{self, Process};
+use consign_socket::lookup;
+use consign_socket::lookup::Process;
 #[cfg(windows)]
 use platform::supervisor;
 
@@ -218,7 +219,7 @@ fn run() -> ExitCode {
     };
     if exit == Exit::Failed {
         // An old server's own error, such as one about syntax, does not show the cause.
-        for note in consign_store::internal::outdated_servers() {
+        for note in consign_store::driver::version::outdated_servers() {
             cli.log_format.report_fatal(note);
         }
     }

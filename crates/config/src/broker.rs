@@ -30,7 +30,7 @@ pub mod kafka {
 }
 pub mod rabbitmq;
 pub mod rocketmq;
-pub(crate) mod route_target;
+pub mod route_target;
 #[cfg(feature = "aws")]
 pub mod sns;
 #[cfg(not(feature = "aws"))]
@@ -180,7 +180,7 @@ impl DestinationConfig {
     /// Gives a started destination the settings that [`AnyBroker`] has no field for.
     pub(crate) fn configure(&self, destination: &mut AnyDestination) {
         if let (Self::RabbitMq(config), AnyDestination::RabbitMq(destination)) = (self, destination) {
-            consign_broker::internal::keep_bindings(destination, &config.topology);
+            consign_broker::rabbitmq::publisher::keep_bindings(destination, &config.topology);
         }
     }
 }

@@ -12,31 +12,18 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use consign_broker::internal::{DeadTopicCounter, ResendFailure, WireMessage};
-pub use consign_broker::internal::{LoginAnswer, QueueRefusal, total_lag};
+use consign_broker::admin::LoginAnswer;
+use consign_broker::envelope::WireMessage;
+use consign_broker::rabbitmq::resend::ResendFailure;
+use consign_broker::rocketmq::dead_topic::DeadTopicCounter;
 use consign_core::delivery::Message;
 use consign_core::event::Event;
 use consign_core::route::Route;
 use consign_rocketmq::admin::Admin;
 
-pub use crate::broker::route_target::{RouteTarget, route_targets};
 use crate::broker::{At, DestinationConfig};
 use crate::checker::Owner;
-pub use crate::connection::database::Location;
-pub use crate::consumer::applied::{Applied, AppliedTable};
-pub use crate::outbox::source::has_tag_column;
-pub use crate::parsing::reference::key_paths;
-pub use crate::parts::service::{describe_relay, push_cutoff};
-pub use crate::parts::store::connect::{
-    OutboxReader, check_new_outboxes, has_shards, open_store_for_outboxes, with_outboxes_of,
-};
-pub use crate::parts::store::findings::{OutboxFinding, findings_by_outbox};
-pub use crate::parts::store::relayed::{check_relayed, first_usable_outbox, open_relayed};
-pub use crate::parts::store::schema::MigrationPlan;
-pub use crate::parts::store::servers::{DASHBOARD_CONNECTIONS, login_key};
-pub use crate::parts::store::transactions::judge as judge_transactions;
-pub use crate::parts::store::{for_each_outbox, outboxes_by_database};
-pub use crate::topology::publish_path::{check_publish_paths, is_unreachable};
+use crate::consumer::applied::Applied;
 use crate::{Config, ConfigArguments, ConfigError, Environment, RocketMqConfig};
 
 /// From this number of outboxes on, they are polled together, and commands and pages show only the worst.
@@ -235,7 +222,7 @@ pub async fn set_up_topology(config: &Config) -> anyhow::Result<()> {
 
 /// Like [`crate::parts::rocketmq::admin`], with the timeout and the retries of lookups.
 pub fn rocketmq_lookup_admin(cluster: &RocketMqConfig) -> anyhow::Result<Option<Admin>> {
-    Ok(crate::parts::rocketmq::admin(cluster)?.map(consign_rocketmq::internal::for_lookups))
+    Ok(crate::parts::rocketmq::admin(cluster)?.map(Admin::for_lookups))
 }
 
 #[cfg(test)]

@@ -25,16 +25,16 @@ use consign_core::route::{DestinationName, RouteTable};
 #[macro_use]
 mod raw;
 
-mod broker;
+pub mod broker;
 mod checker;
-mod connection;
-mod consumer;
+pub mod connection;
+pub mod consumer;
 #[cfg(test)]
 mod fuzz;
 #[doc(hidden)]
 pub mod internal;
-mod outbox;
-mod parsing;
+pub mod outbox;
+pub mod parsing;
 pub mod parts;
 pub mod reconcile;
 mod schema;
@@ -53,7 +53,6 @@ pub use broker::rocketmq::{GroupConfig, RocketMqConfig};
 pub use broker::{At, BrokerConfig, DestinationConfig, NeededSetting, QueueInfo, Reach, Reads};
 pub use checker::Environment;
 pub use consumer::{ConsumerConfig, OnConflict, unhandled_name};
-// An earlier name, kept so that existing programs compile.
 pub use connection::database::Database;
 pub use connection::secret::Secret;
 pub use connection::server::Tls;

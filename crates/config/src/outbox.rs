@@ -13,7 +13,7 @@ use consign_store::retention::OnSent;
 use crate::checker::{Checker, Named};
 use crate::connection::database::{Database, Location};
 use crate::connection::server::{inherit_from_store, server_url};
-use crate::internal::login_key;
+use crate::parts::store::servers::login_key;
 use crate::raw::{RawOutbox, Word};
 use crate::section::store::{DAYS_MAX, StoreConfig, columns, days, sqlite_file};
 

@@ -20,8 +20,8 @@ mod filter;
 mod providers;
 mod released;
 pub mod running;
-pub(crate) mod service;
-pub(crate) mod store;
+pub mod service;
+pub mod store;
 
 pub use crate::broker::embedded::open::{QUEUE_FILE, open_file, open_queues};
 pub use crate::broker::rabbitmq::connect_options;

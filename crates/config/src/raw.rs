@@ -178,7 +178,7 @@ sections! {
         pub each: Option<Each>,
         /// The outbox's name in messages and logs. It is also part of the `webhook-id` of a
         /// [direct push](../guides/own-consumers.md#without-a-broker). With `each`, the default is `"{each}"`.
-        pub name: String = consign_core::internal::DEFAULT_OUTBOX.into(),
+        pub name: String = consign_core::route::DEFAULT_OUTBOX.into(),
         /// The outbox's database, if it is not that of `[store]`, as with a shard. It must be of the same
         /// kind. The time zone, certificate authorities and connection limit of `[store]` apply, and so do
         /// `schema` and `pooled` unless this URL has `schema=` or `pgbouncer=`.

@@ -10,9 +10,10 @@ use consign_store::{Rebuilds, postgres};
 use sqlx::Connection;
 use sqlx::mysql::MySqlConnection;
 
-use crate::internal::{MigrationPlan, set_up_topology};
+use crate::internal::set_up_topology;
 use crate::parsing::text;
 use crate::parts;
+use crate::parts::store::schema::MigrationPlan;
 use crate::{Config, ConnectionUrl, Database, Environment};
 
 /// Migrates the database of the config at `file`.

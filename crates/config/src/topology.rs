@@ -8,7 +8,7 @@ use consign_core::route::DestinationName;
 
 use crate::{At, Config};
 
-pub(crate) mod publish_path;
+pub mod publish_path;
 
 /// Checks of a RabbitMQ destination that need no connection to the broker.
 pub mod rabbitmq {

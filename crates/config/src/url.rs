@@ -4,7 +4,7 @@ use std::fmt::{self, Write};
 use std::net::Ipv6Addr;
 
 use consign_socket::url::{self, Malformed, encode};
-use consign_store::internal::translate_tls;
+use consign_store::mysql::tls_parameters::translate_tls;
 
 use crate::connection::secret::Secret;
 

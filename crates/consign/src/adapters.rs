@@ -92,8 +92,8 @@ impl AnyDestination {
     pub(crate) fn binding_failure(&self) -> Option<String> {
         match self {
             #[cfg(feature = "rabbitmq")]
-            Self::RabbitMq(destination) => consign_broker::internal::binding_failure(destination),
-            Self::Custom(destination) => consign_broker::internal::custom_binding_failure(destination),
+            Self::RabbitMq(destination) => consign_broker::rabbitmq::publisher::binding_failure(destination),
+            Self::Custom(destination) => destination.binding_failure(),
             #[cfg(feature = "rocketmq")]
             Self::RocketMq(_) => None,
             #[cfg(feature = "kafka")]

@@ -19,13 +19,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use consign_core::consumer::pacing::PARKED_MAX;
 use consign_core::consumer::{AnyReceipt, Batch, Bounds, Report, Wait, Worker, WorkerQueues};
 pub use consign_core::consumer::{ConflictPolicy, ConsumerSettings, ConsumerTotals, DeadLetters};
 use consign_core::declared::{DeclaredChange, DeclaredConsumer};
 use consign_core::delivery::{Delivery, Message};
 pub use consign_core::filter::{DuplicateFilter, NoFilter};
 use consign_core::inbox::{Handler, Inbox, ProcessError, Processed, Unit};
-use consign_core::internal::PARKED_MAX;
 use consign_core::operation::Operation;
 pub use consign_core::ports::Source;
 use consign_core::ports::{Destination, InboxStore, InboxTransaction, ParkedDelivery, Parking};

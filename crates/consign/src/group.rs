@@ -7,7 +7,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use consign_core::internal::{held_bytes, name_outbox};
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
 
@@ -60,7 +59,7 @@ impl RelayMember {
         F: Future<Output = Result<Claimed, StoreError>>,
     {
         // The bytes of the events that the relay has claimed and not yet settled.
-        let held = held_bytes(&request);
+        let held = request.held_bytes;
         let granted = self.account.reserve(held, request.bytes_max);
         self.is_throttled.store(granted.is_none(), Ordering::Relaxed);
         // The relay already holds its share. Skip the query, but set `more`, because the outbox may not be empty.
@@ -68,7 +67,10 @@ impl RelayMember {
         request.bytes_max = granted;
         let mut claimed = claim(request).await.inspect_err(|_| self.account.record(held, false))?;
         if self.group.names_outboxes.load(Ordering::Relaxed) {
-            claimed.claims.iter_mut().for_each(|claim| name_outbox(claim, &self.outbox));
+            claimed
+                .claims
+                .iter_mut()
+                .for_each(|claim| claim.name_outbox(&self.outbox));
         }
         self.account.record(held + claimed.claims.iter().map(Claim::weight).sum::<usize>(), claimed.more);
         Ok(claimed)

@@ -113,7 +113,6 @@ use std::time::Duration;
 
 use consign_core::event::{EventId, Headers};
 use consign_core::inbox::Handler;
-use consign_core::internal::content_fingerprint;
 use consign_core::json::{Json, unmarked};
 use consign_core::ports::InboxStore;
 use futures_util::FutureExt;
@@ -400,7 +399,7 @@ fn catch_panic<R>(name: &str, function: impl FnOnce() -> R) -> Result<R, String>
 fn fingerprints(message: &Message, key: &str) -> Result<(Comparison, Vec<EarlierComparison>), String> {
     let json = Json::parse(&message.body).map_err(|error| format!("the payload is {error}"))?;
     let payload = Comparison::fingerprint_of(&json);
-    let payload_and_type = content_fingerprint(&payload, message);
+    let payload_and_type = payload.with_type_of(message);
     let key_contains_id = message.id.as_deref().is_some_and(|id| !id.is_empty() && key.contains(id));
     let (stored, comparison) =
         if key_contains_id { (payload_and_type, payload) } else { (payload, payload_and_type) };

@@ -45,6 +45,9 @@ impl ConsumerActivity {
 ///
 /// The handler's markers from before that time may have been purged, so it could apply such an event twice.
 #[cfg(feature = "http")]
-pub fn hold_old_pushes(pushes: &mut crate::effects::Effects, cutoff: consign_store::internal::PushCutoff) {
+pub fn hold_old_pushes(
+    pushes: &mut crate::effects::Effects,
+    cutoff: consign_store::inbox::push_cutoff::PushCutoff,
+) {
     pushes.cutoff = Some(cutoff.into());
 }

@@ -18,14 +18,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::failure::FailureReason;
-use consign_core::internal::{
-    SPACE_IN_ROUTE_KEY, finish_recall, free_slot, is_denial, keep_slot, running_push, withdraw_if_behind,
-    yield_to_wider_reach,
-};
 use consign_core::lease::{Claim, PublishId};
 use consign_core::outcome::{Outcome, UnknownReason, without_body};
 use consign_core::ports::Readiness;
+use consign_core::relay::broker::returns::withdraw_if_behind;
+use consign_core::relay::cooperation::reach::yield_to_wider_reach;
+use consign_core::relay::failures::recall::finish_recall;
+use consign_core::relay::http::kept::{free_slot, keep_slot, running_push};
 use consign_core::relay::{Command, Input, Relay, Report};
+use consign_core::systemic::SPACE_IN_ROUTE_KEY;
 use consign_failpoint as failpoint;
 use consign_store::status::route_name;
 use consign_store::{Backend, Outbox};
@@ -510,7 +511,7 @@ fn watch_readiness<D: Destination + 'static>(
 }
 
 fn unroutable_advice(reason: &str) -> &'static str {
-    if is_denial(reason) {
+    if FailureReason::parse(reason).is_denial() {
         return "Access was denied: correct the permission or the key's policy that `why` names.";
     }
     "For a broker, the config needs a binding or topic for this route key: add the binding or correct the route, then \

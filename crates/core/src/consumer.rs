@@ -34,13 +34,12 @@ mod dead_letter;
 mod failure;
 #[cfg(feature = "mutants")]
 mod mutants;
-pub(crate) mod pacing;
+pub mod pacing;
 mod parked;
 mod queues;
 mod worker;
 
 pub use queues::{Batch, Bounds, Course, WorkerQueues};
-// Earlier name, kept so that existing programs compile.
 pub use parked::{AnyReceipt, ParkedReceipt, Wait};
 #[doc(hidden)]
 pub use queues::WorkerQueues as Lanes;

@@ -39,7 +39,7 @@ pub use comparison::{
 };
 pub use format::MessageFormat;
 pub use guard::{DeclaredGuard, DeclaredRule, GuardRefusal, InvalidGuard, VersionSource};
-pub use handling::{Handling, PUSH_ROUTE_PREFIX, PUSHED_HEADER};
+pub use handling::{Handling, PUSH_ROUTE_PREFIX, PUSHED_HEADER, push_id};
 pub use key::{InvalidKey, KeyRefusal, KeyTemplate};
 pub use tombstone::OnTombstone;
 
@@ -105,7 +105,7 @@ pub struct DeclaredConsumer {
     skipped: BTreeMap<String, Vec<String>>,
     handling: Handling,
     /// See [`Self::with_ordered_pushes`].
-    pub(crate) orders_pushes: bool,
+    orders_pushes: bool,
     compares_content: bool,
     conflicts_on_reused_version: bool,
     format: MessageFormat,
@@ -201,6 +201,11 @@ impl DeclaredConsumer {
     #[must_use]
     pub fn with_ordered_pushes(self, orders_pushes: bool) -> Self {
         Self { orders_pushes, ..self }
+    }
+
+    /// Returns whether the consumer has asked for ordered pushes, and this push has no aggregate to be ordered by.
+    pub fn lacks_aggregate(&self, change: &DeclaredChange) -> bool {
+        self.orders_pushes && change.pushed().is_some_and(|event| event.aggregate.id.is_none())
     }
 
     /// Compares each message's type and whole payload, in place of the current comparison, which should be empty.

@@ -18,6 +18,19 @@ pub const PUBLICATION: &str = "consign-publication";
 /// The header that marks the outbox event of a pushed message. Its value is the consumer's name.
 pub const PUSHED_HEADER: &str = "consign-pushed-by";
 
+/// The header with the name of the outbox that an event comes from.
+pub const OUTBOX_HEADER: &str = "consign-outbox";
+
+/// Marks a conflicting message that an operator has chosen to apply as a second operation.
+pub const REPROCESSED_HEADER: &str = "consign-reprocessed";
+
+/// An event's header with this prefix sets the AMQP property that the rest of its name gives. As a header, the value
+/// also survives in the retry table.
+pub const AMQP_PROPERTY_PREFIX: &str = "consign-amqp-";
+
+/// The prefix of the headers that set the tag and the keys of a RocketMQ message.
+pub const ROCKETMQ_PROPERTY_PREFIX: &str = "consign-rocketmq-";
+
 /// W3C Trace Context asks for at least 512 characters, and many servers reject a header of 8 KiB.
 const TRACE_HEADER_BYTES_MAX: usize = 2048;
 
@@ -144,6 +157,15 @@ impl Event {
         check_id(self.id.as_str())?;
         check_length("event_type", &self.event_type)?;
         self.route_key.as_deref().map_or(Ok(()), |key| check_length("route_key", key))
+    }
+
+    /// Sets the header [`OUTBOX_HEADER`], in place of any that the producer wrote. A push keeps the header of the message
+    /// that it stands for.
+    pub fn name_outbox(&mut self, outbox: &str) {
+        if self.pushed_by().is_none() {
+            self.headers.retain(|(name, _)| !name.eq_ignore_ascii_case(OUTBOX_HEADER));
+            self.headers.push((OUTBOX_HEADER.into(), outbox.into()));
+        }
     }
 }
 

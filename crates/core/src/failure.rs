@@ -5,7 +5,7 @@
 
 mod history;
 mod probe;
-pub(crate) mod reason;
+pub mod reason;
 
 pub(crate) use history::FailureHistory;
 pub(crate) use probe::ProbeTimer;

@@ -6,8 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use crate::event::Headers;
-use crate::internal::OUTBOX_HEADER;
+use crate::event::{Headers, OUTBOX_HEADER};
 use crate::json::Json;
 
 /// Many servers reject a request whose headers exceed 8 KiB in all.

@@ -12,7 +12,7 @@
 //! Each fetch also has its own, [`Held::token`], which `checksum` and `settled` take together with a row's id.
 
 mod obstacles;
-pub(crate) mod sequence;
+pub mod sequence;
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;

@@ -30,8 +30,9 @@ pub struct ClaimRequest {
     pub(crate) rewinds: u64,
     /// The event types whose destination is unavailable. The read of a source table leaves them out if it can.
     pub(crate) stalled_types: Vec<String>,
-    /// The size of the events that the engine already holds.
-    pub(crate) held_bytes: usize,
+    /// The size of the events that the engine already holds. It counts towards the memory limit that the relays of a
+    /// process share.
+    pub held_bytes: usize,
 }
 
 impl ClaimRequest {
@@ -221,6 +222,11 @@ impl Claim {
     /// Returns the time since the event first became due. The retry policy uses this age.
     pub const fn since_due(&self) -> Duration {
         self.age
+    }
+
+    /// See [`Event::name_outbox`].
+    pub fn name_outbox(&mut self, outbox: &str) {
+        Arc::make_mut(&mut self.event).name_outbox(outbox);
     }
 }
 

@@ -31,18 +31,16 @@ mod answer;
 pub mod consumer;
 pub mod declared;
 pub mod delivery;
-mod due;
+pub mod due;
 pub mod effect;
 pub mod event;
 pub mod failure;
 mod fencing;
 pub mod filter;
 pub mod finding;
-mod forwarded;
+pub mod forwarded;
 pub mod guard;
 pub mod inbox;
-#[doc(hidden)]
-pub mod internal;
 pub mod json;
 pub mod leader;
 pub mod lease;
@@ -51,21 +49,21 @@ pub mod once;
 pub mod operation;
 pub mod outcome;
 pub mod ports;
-mod printed;
+pub mod printed;
 pub mod problem;
 pub mod relay;
 pub mod retry;
 pub mod route;
 pub mod safeguard;
 pub mod settle;
-mod source;
+pub mod source;
 mod spelling;
-mod statement;
+pub mod statement;
 pub mod systemic;
 pub mod time;
 pub mod transaction;
 pub mod value;
-mod verification;
+pub mod verification;
 
 // Earlier names, kept so that existing programs compile.
 #[doc(hidden)]

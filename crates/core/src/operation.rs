@@ -159,7 +159,8 @@ impl Comparison {
 
     /// Extends the fingerprint of a whole payload to a content fingerprint. Markers store the result, so it must never
     /// change.
-    pub(crate) fn with_type_of(&self, message: &Message) -> Self {
+    #[must_use]
+    pub fn with_type_of(&self, message: &Message) -> Self {
         let event_type = message.message_type.as_deref().unwrap_or_default();
         let digest = hex::encode(Sha256::new().chain_update(self.text()).chain_update(event_type).finalize());
         Self::Fingerprint(format!("{CONTENT_PREFIX}{}", &digest[CONTENT_PREFIX.len()..]))

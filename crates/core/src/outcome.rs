@@ -12,6 +12,14 @@ use crate::failure::FailureReason;
 #[doc(hidden)]
 pub use self::UnknownReason as Doubt;
 
+/// The code of an unroutable outcome if the exchange or topic exists, and no queue subscribes to the message. It is
+/// AMQP's `NO_ROUTE`.
+pub const NO_SUBSCRIBER: u16 = 312;
+
+/// The code of an unroutable outcome if a policy or an encryption key denies the publish. It is AMQP's
+/// `ACCESS_REFUSED`.
+pub const DENIED: u16 = 403;
+
 /// The outcome of one publish. It is not a `Result`, so that `?` cannot skip classifying a failure.
 #[must_use]
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -18,11 +18,11 @@
 //! | `cooperation` | what several relays agree on |
 //! | `stopping` | pauses and the shutdown |
 
-pub(crate) mod broker;
-pub(crate) mod cooperation;
+pub mod broker;
+pub mod cooperation;
 mod destination;
-pub(crate) mod failures;
-pub(crate) mod http;
+pub mod failures;
+pub mod http;
 mod log_limiter;
 #[cfg(feature = "mutants")]
 mod mutants;

@@ -8,6 +8,9 @@ use std::time::Duration;
 use crate::event::Event;
 use crate::retry::RetryPolicy;
 
+/// The name of an outbox that the config does not name.
+pub const DEFAULT_OUTBOX: &str = "outbox";
+
 /// The configured name of a destination.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DestinationName(Arc<str>);
@@ -82,7 +85,7 @@ pub struct RouteTable {
     /// The destinations that are the handlers of consumers without a queue.
     handlers: Vec<DestinationName>,
     /// The consumers with an explicit limit on the attempts of their pushes, and their destinations.
-    pub(crate) limited_pushes: Vec<(String, DestinationName)>,
+    limited_pushes: Vec<(String, DestinationName)>,
     /// The `event_type` of each rule whose events need no subscriber.
     optional_subscribers: Vec<String>,
 }
@@ -257,7 +260,7 @@ impl RouteTable {
 
     /// Finds the event's route. `{outbox}` stands for the default name, unless [`Self::of_outbox`] has replaced it.
     pub fn resolve(&self, event: &Event) -> Result<Route, NoRoute> {
-        self.resolve_from(crate::internal::DEFAULT_OUTBOX, event)
+        self.resolve_from(crate::route::DEFAULT_OUTBOX, event)
     }
 
     /// Finds the route of an event of the outbox with this name.
@@ -276,6 +279,12 @@ impl RouteTable {
             (None, None) => event.event_type.clone(),
         };
         Ok(Route { destination: destination.clone(), key })
+    }
+
+    /// Declares that the user has limited the attempts of this consumer's pushes. The success of any event type then
+    /// counts against a failing push, so that the limit also applies to a type that never succeeds.
+    pub fn limit_push_attempts(&mut self, consumer: &str, destination: DestinationName) {
+        self.limited_pushes.push((consumer.into(), destination));
     }
 }
 

@@ -11,7 +11,7 @@ use std::str::FromStr;
 use crate::spelling::nearest_name;
 use crate::value::Value;
 
-pub(crate) mod scan;
+pub mod scan;
 mod shape;
 mod upsert;
 

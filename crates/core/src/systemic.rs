@@ -16,6 +16,10 @@ pub use self::SystemicFailureNote as TroubleNote;
 
 const SCOPE_CHARS_MAX: usize = 512;
 
+/// A route's circuit breaker is named `DESTINATION EVENT_TYPE ROUTE_KEY`. This no-break space replaces each space
+/// in the key, so that the name can be split at its last space. It looks the same in a terminal.
+pub const SPACE_IN_ROUTE_KEY: &str = "\u{a0}";
+
 /// Prefix of the scopes that are not failures. `relay/cooperation/handover.rs` uses the same table to ask whether another relay
 /// has a route that this one lacks. No destination name begins with the prefix, and it sorts last, so these entries
 /// cannot displace failures in a query with a LIMIT.

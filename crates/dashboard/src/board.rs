@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use consign::metrics::catalog::{ACCEPTING, PUBLISHES};
 use consign::metrics::{Labels, Metric, Snapshot, Value};
-use consign_operations::internal::UnreadyPart;
 use consign_operations::output::shortened;
+use consign_operations::readiness::UnreadyPart;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use consign_operations::dead::decision::decide_unforced;
 use consign_operations::dead::{Decider, Filters, Letter, LetterId, Verb, batches, find, too_old};
-use consign_operations::internal::decide_unforced;
 use consign_store::Inbox;
 use consign_store::record::Audit;
 use tokio::time::{Instant, sleep};

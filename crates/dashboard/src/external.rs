@@ -13,10 +13,10 @@ use consign::metrics::Registry;
 use consign::metrics::catalog::{
     CONSUMER_EXTERNAL, DEAD_QUEUE_MESSAGES, QUEUE_CAUGHT_UP, QUEUE_MESSAGES, QUEUE_MISSING, QUEUE_OFFSET,
 };
-use consign_config::internal::total_lag;
+use consign_broker::admin::total_lag;
 use consign_config::parts::Broker;
 use consign_config::{Config, ConsumerConfig};
-use consign_operations::internal::DeadTopic;
+use consign_operations::dead_topic::DeadTopic;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 

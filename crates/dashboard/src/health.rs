@@ -32,7 +32,7 @@ use consign::internal::{Stalls, is_unable_to_work};
 use consign::metrics::consumed::MeasuredConsumer;
 use consign::shutdown::Shutdown;
 use consign_config::ConsumerConfig;
-use consign_operations::internal::{broker_part, consumer_part, queue_part, unready_line};
+use consign_operations::readiness::{broker_part, consumer_part, queue_part, unready_line};
 use futures_util::FutureExt;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 

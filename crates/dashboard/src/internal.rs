@@ -8,13 +8,12 @@ use std::sync::Arc;
 
 use consign::internal::{ConsumerActivity, remove_series};
 use consign_config::Config;
-use consign_config::internal::{DASHBOARD_CONNECTIONS, has_shards};
 use consign_config::parts::Store;
+use consign_config::parts::store::connect::has_shards;
+use consign_config::parts::store::servers::DASHBOARD_CONNECTIONS;
 use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 
-pub use crate::external::poll_external_queues;
-pub use crate::logins::check_logins;
 use crate::{Dashboard, Deployment, lock, otlp};
 
 /// Like [`Dashboard::listen`], but goes on without the HTTP server if another process has its port.
@@ -73,7 +72,8 @@ pub fn consumer_activity(dashboard: &Dashboard) -> BTreeMap<String, ConsumerActi
 
 /// Lets the dashboard use the idle connections of `store`. It keeps its own permits, so a slow page delays no relay.
 pub fn share_connections(dashboard: &Dashboard, store: &Store) {
-    if let Some(home) = consign_store::internal::with_own_permits(&store.home, DASHBOARD_CONNECTIONS) {
+    if let Some(home) = consign_store::driver::database::with_own_permits(&store.home, DASHBOARD_CONNECTIONS)
+    {
         let mut store = store.clone();
         store.home = home;
 

@@ -7,10 +7,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_config::internal::{LoginAnswer, try_login};
+use consign_broker::admin::LoginAnswer;
+use consign_config::internal::try_login;
 use consign_config::{At, Config};
 use consign_core::route::DestinationName;
-use consign_operations::internal::LOGIN_PART;
+use consign_operations::readiness::LOGIN_PART;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::task::JoinSet;

@@ -11,7 +11,7 @@ use consign::metrics::Registry;
 use consign::metrics::consumed::MeasuredConsumer;
 use consign::relay::Totals;
 use consign::service::assembly::{Monitor, Work};
-use consign_operations::internal::consumer_part;
+use consign_operations::readiness::consumer_part;
 
 use crate::Dashboard;
 

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use consign_config::DashboardConfig;
-use consign_operations::internal::with_read_fault;
+use consign_failpoint::read_fault::with_read_fault;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Limited};

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use consign::metrics::catalog::{CONSUMER_PAUSED, DESTINATION_PAUSED};
 use consign_config::parts::Store;
-use consign_operations::internal::queue_part;
 use consign_operations::pause::{self, Pausable};
+use consign_operations::readiness::queue_part;
 use tokio::task::JoinSet;
 
 use crate::{Dashboard, Part};

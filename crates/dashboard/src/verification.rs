@@ -9,8 +9,11 @@ use std::time::Duration;
 use consign::metrics::catalog::{
     CONSUMER_EXTERNAL, LATE_EVENTS, MATCHED, QUEUE_MISSING, UNAPPLIED, VERIFIED,
 };
-use consign_config::internal::{has_shards, verification_interval};
-use consign_operations::internal::{VerificationProblemKind, VerificationReport, Verifier};
+use consign_config::internal::verification_interval;
+use consign_config::parts::store::connect::has_shards;
+use consign_operations::reconcile::continuous::Verifier;
+use consign_operations::reconcile::continuous::problem::VerificationProblemKind;
+use consign_operations::reconcile::continuous::report::VerificationReport;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::{Dashboard, Deployment, lock, real};

@@ -7,8 +7,7 @@
 //! Product code calls [`pass`] at each point. The lists of names are for the tests that crash at every point in
 //! turn.
 
-#[doc(hidden)]
-pub mod internal;
+pub mod read_fault;
 
 /// The crash points of `consign reconcile`, in execution order.
 pub const RECONCILE_POINTS: [&str; 4] =

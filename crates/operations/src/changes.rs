@@ -14,22 +14,23 @@ use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig, unhandled_name};
 use consign_core::event::Event;
 use consign_core::finding::Finding;
-use consign_core::internal::shell_option;
-use consign_core::internal::verification::Progress;
 use consign_core::ports::StoreError;
+use consign_core::printed::shell_option;
+use consign_core::verification::Progress;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{ParkedBacklog, is_missing, parked_for_others};
+use consign_store::driver::failure::is_missing;
+use consign_store::inbox::names::{ParkedBacklog, parked_for_others};
 use consign_store::pause::Pausable;
 use consign_store::record::Audit;
 use consign_store::{Database, Inbox};
 
 use crate::reconcile::continuous::queue::QueueReader;
 
-pub(crate) mod crossing;
+pub mod crossing;
 mod handler_moves;
 mod history;
 mod outbox_names;
-pub(crate) mod routes;
+pub mod routes;
 
 use history::{ChangeHistory, ConsumerIdentity, IdentityChange};
 

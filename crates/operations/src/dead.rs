@@ -12,11 +12,11 @@ use consign_core::inbox::cutoff;
 
 use crate::horizon;
 
-pub(crate) mod decision;
+pub mod decision;
 mod elsewhere;
 pub mod letter;
-pub(crate) mod listing;
-pub(crate) mod times;
+pub mod listing;
+pub mod times;
 
 pub use decision::{Decider, Verb, batches};
 pub use elsewhere::{dead_letter_queues, notes as notes_on_queues};

@@ -1,11 +1,11 @@
 //! The dead letters of an external consumer on RocketMQ. Unlike those of a dead-letter queue, consign only counts them.
 
 use anyhow::Context;
-use consign_broker::internal::DeadTopicCounter;
+use consign_broker::rocketmq::dead_topic::DeadTopicCounter;
 use consign_config::internal::dead_topic_counter;
 use consign_config::{Config, ConsumerConfig};
-use consign_core::internal::shell_word;
-use consign_socket::internal::lookup;
+use consign_core::printed::shell_word;
+use consign_socket::lookup;
 
 use crate::places::query_within;
 

@@ -4,7 +4,7 @@
 //! With `message_ids = "rocketmq"`, the relay computes that message id from the event id. This is the *derived id*.
 //! Lookups try both ids whatever the setting, because a record can be older than a change of it.
 
-use consign_broker::internal::{contains_derived_id, derive_message_id};
+use consign_broker::rocketmq::message_id::{contains_derived_id, derive_message_id};
 use consign_config::internal::can_derive_ids;
 use consign_core::delivery::Message;
 use consign_core::operation::Operation;

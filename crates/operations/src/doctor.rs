@@ -10,16 +10,16 @@ use consign_core::declared::BindingSource;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_store::diagnostic::counted;
-use consign_store::internal::future_cutoff_findings;
+use consign_store::inbox::cutoff::future_cutoff_findings;
 
-use crate::internal::{
-    consumer_changes, diverted_applied_types, diverted_declared_types, unfilled_marker_columns,
-};
+use crate::changes::consumer_changes;
+use crate::changes::routes::{diverted_applied_types, diverted_declared_types};
+use crate::internal::unfilled_marker_columns;
 use crate::problems::RuntimeProblem;
 use crate::problems::waiting::{stuck_events, stuck_messages};
 use crate::stuck::{self, Cause, Group, SAMPLED_MAX};
 
-pub(crate) mod by_outbox;
+pub mod by_outbox;
 mod growth;
 
 /// Inspects the config and all its databases and brokers.

@@ -3,7 +3,7 @@
 use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig};
 use consign_core::finding::{Finding, Severity};
-use consign_store::internal::exclusive_order_finding;
+use consign_store::outbox::order_index::exclusive_order_finding;
 
 /// Returns the warning of `doctor` about the order of this outbox's events, if there is one. The config's own findings
 /// cover source tables.

@@ -3,12 +3,11 @@
 use std::fmt;
 
 use anyhow::Context;
-use consign_broker::admin::Depth;
-use consign_broker::internal::{is_queue_denied, total_lag};
+use consign_broker::admin::{Depth, is_queue_denied, total_lag};
 use consign_config::{At, Config, ConsumerConfig};
-use consign_core::internal::shell_option;
+use consign_core::printed::shell_option;
 use consign_core::route::DestinationName;
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 
 use crate::places::query_within;
 

@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use consign_config::internal::for_each_outbox;
 use consign_config::parts::Store;
+use consign_config::parts::store::for_each_outbox;
 use consign_config::{Config, ConsumerConfig, OutboxConfig, unhandled_name};
 use consign_core::finding::counted;
-use consign_core::internal::verification::Progress;
-use consign_store::internal::{count_due_rows, find_unreadable_rows};
+use consign_core::verification::Progress;
+use consign_store::outbox::queries::status::find_unreadable_rows;
+use consign_store::outbox::source::state::count_due_rows;
 use consign_store::status::{Due, WaitingEvent, WaitingEvents};
 
 use crate::external::dead_queues;

@@ -16,34 +16,34 @@
 //!   [`output`] prints.
 
 pub mod age;
-mod changes;
+pub mod changes;
 pub mod dead;
-mod dead_topic;
+pub mod dead_topic;
 mod derived_ids;
 pub mod doctor;
 pub mod dry_run;
 pub mod effects;
-mod exclusive_order;
+pub mod exclusive_order;
 pub mod external;
 pub mod horizon;
-mod idle;
+pub mod idle;
 #[doc(hidden)]
 pub mod internal;
 pub mod output;
-mod owner;
+pub mod owner;
 pub mod pause;
 pub mod places;
-mod problems;
+pub mod problems;
 pub mod push;
-mod push_replay;
+pub mod push_replay;
 pub mod reach;
-mod readiness;
+pub mod readiness;
 pub mod reconcile;
-mod relayed_tables;
+pub mod relayed_tables;
 pub mod retry;
-mod schema_layout;
-mod status;
+pub mod schema_layout;
+pub mod status;
 pub mod stuck;
 pub mod trace;
-mod waiting_pushes;
-mod when;
+pub mod waiting_pushes;
+pub mod when;

@@ -4,15 +4,15 @@ use std::fmt::{self, Write as _};
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use consign_core::internal::is_hidden;
+use consign_core::printed::is_hidden;
 use serde::Serialize;
 
-pub(crate) mod config_flag;
+pub mod config_flag;
 mod decisions;
 mod exit;
 mod payload;
 mod progress;
-pub(crate) mod wrap;
+pub mod wrap;
 
 pub use decisions::{Decisions, Form};
 pub use exit::Exit;

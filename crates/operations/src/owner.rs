@@ -3,9 +3,10 @@
 //! Each database numbers its dead letters and conflicts from 1, so an id means nothing without its owner. A command
 //! about another service's record therefore gets that service's `--config`.
 
-use consign_config::internal::{Location, other_config_file};
+use consign_config::connection::database::Location;
+use consign_config::internal::other_config_file;
 use consign_config::{Config, Database, Environment};
-use consign_core::internal::shell_option;
+use consign_core::printed::shell_option;
 
 /// The commands whose name has a second word.
 const COMMAND_GROUPS: [&str; 4] = ["calls", "conflicts", "dead", "topology"];

@@ -4,17 +4,17 @@
 //! databases, each stores its own copy of a destination's pause.
 
 use anyhow::{Context, bail};
-use consign_config::internal::has_shards;
 use consign_config::parts::Store;
+use consign_config::parts::store::connect::has_shards;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
-use consign_store::internal::is_missing;
+use consign_store::driver::failure::is_missing;
 pub use consign_store::pause::{Pausable, Pause};
 use consign_store::record::Audit;
 use futures_util::future::join_all;
 
-pub(crate) mod places;
+pub mod places;
 
 /// Returns the names in the config that can be paused.
 pub fn names(config: &Config, kind: Pausable) -> Vec<&str> {

@@ -15,18 +15,19 @@ use std::time::Duration;
 
 use consign_broker::envelope;
 pub use consign_config::QueueInfo;
-use consign_config::internal::{Location, OutboxReader, Sharing, applied};
+use consign_config::connection::database::Location;
+use consign_config::internal::{Sharing, applied};
+use consign_config::parts::store::connect::OutboxReader;
 use consign_config::{
     Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, StoreConfig, parts,
 };
 use consign_core::declared::MessageFormat;
 use consign_core::delivery::{Message, Position};
 use consign_core::event::Event;
-use consign_core::internal::name_outbox_of_event;
 use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::StoreError;
-use consign_socket::internal::lookup;
-use consign_store::internal::{KeyRecords, read_key};
+use consign_socket::lookup;
+use consign_store::inbox::trace::{KeyRecords, read_key};
 use consign_store::trace::TracedDelivery;
 use consign_store::{Inbox, Outbox};
 use futures_util::future::join_all;
@@ -318,7 +319,7 @@ impl<I> Receiver<I> {
     pub fn read(&self, event: &Event, outbox: Option<&str>) -> (Message, Result<Operation, String>) {
         let named = outbox.map(|outbox| {
             let mut named = event.clone();
-            name_outbox_of_event(&mut named, outbox);
+            named.name_outbox(outbox);
             named
         });
         let event = named.as_ref().unwrap_or(event);

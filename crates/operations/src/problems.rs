@@ -11,13 +11,13 @@ use std::time::Duration;
 use consign_config::Config;
 use consign_config::parts::Store;
 use consign_core::finding::{Finding, Severity};
-use consign_store::internal::Totals;
+use consign_store::outbox::queries::status::Totals;
 use serde::{Serialize, Serializer};
 
 use crate::status::{OutboxesStatus, ServiceStatus, Status};
 
-pub(crate) mod causes;
-pub(crate) mod consumers;
+pub mod causes;
+pub mod consumers;
 mod outboxes;
 pub(crate) mod processes;
 pub(crate) mod waiting;

@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-pub(crate) use consign_broker::internal::tag_of;
+pub(crate) use consign_broker::rocketmq::property::tag_of;
 use consign_config::Config;
 pub use consign_config::Reach;
 use consign_core::event::{Aggregate, Event, EventId};

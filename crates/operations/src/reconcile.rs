@@ -36,21 +36,21 @@ use std::time::Duration;
 use anyhow::Context;
 use consign_config::Config;
 use consign_config::reconcile::DeclaredCheck;
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 use consign_store::Database;
 use consign_store::reconcile::NAMED_MAX;
 
 use crate::places::{self, Places, QueryError, Sender};
 
 mod consumer;
-pub(crate) mod continuous;
+pub mod continuous;
 mod declared;
 mod effects;
 mod equality;
 mod folder;
 mod foreign;
 mod key;
-pub(crate) mod outcome;
+pub mod outcome;
 mod provider;
 mod push;
 mod recipient;

@@ -13,14 +13,14 @@ mod worker;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_config::internal::{RouteTarget, route_targets};
+use consign_config::broker::route_target::{RouteTarget, route_targets};
 use consign_config::{Config, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_store::Database;
-use consign_store::internal::{
-    EntrySubject, SchemaTables, VersionedEntry, announce_relay, read_entry_of_all_schemas,
-};
 use consign_store::mapping::Identifier;
+use consign_store::operators::entry::{EntrySubject, VersionedEntry, read_entry_of_all_schemas};
+use consign_store::outbox::queries::relays::announce_relay;
+use consign_store::table::search_path::SchemaTables;
 use serde::{Deserialize, Serialize};
 
 use entry::Entry;

@@ -7,30 +7,35 @@
 //! - `workloads` joins the counts of each consumer, and `processes` reads the reports of running processes.
 //! - `notes` collects what fits no table, and `summary` selects the worst of many outboxes.
 
-use consign_config::internal::{former_names, has_shards, judge_transactions, marker_names};
+use consign_config::internal::{former_names, marker_names};
 use consign_config::parts::Store;
+use consign_config::parts::store::connect::has_shards;
+use consign_config::parts::store::transactions::judge as judge_transactions;
 use consign_config::{At, Config};
 use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use consign_core::problem::Problem;
 use consign_core::transaction::marker::MarkerStore;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{
-    Totals, check_not_hidden, future_cutoff_findings, inbox_status, is_missing, probe_markers,
-};
+use consign_store::driver::failure::is_missing;
+use consign_store::inbox::cutoff::future_cutoff_findings;
+use consign_store::inbox::{inbox_status, probe_markers};
 use consign_store::mapping::Identifier;
+use consign_store::outbox::queries::status::Totals;
 use consign_store::status::{HeldDeliveries, InboxStatus};
+use consign_store::table::introspection::catalog::check_not_hidden;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::internal::{
-    VerificationReport, consumer_changes, diverted_applied_types, diverted_declared_types, is_unavailable,
-};
+use crate::changes::consumer_changes;
+use crate::changes::routes::{diverted_applied_types, diverted_declared_types};
+use crate::internal::is_unavailable;
 use crate::output::Exit;
 use crate::pause::{self, Pause};
 use crate::problems::processes::reported;
 use crate::problems::waiting::skip_advice;
 use crate::problems::{Assessment, RuntimeProblem};
+use crate::reconcile::continuous::report::VerificationReport;
 use crate::schema_layout::unread_outbox_findings;
 
 pub(crate) mod checks;

@@ -8,11 +8,10 @@ use std::time::Duration;
 
 use consign_config::Config;
 use consign_core::failure::FailureReason;
-use consign_core::internal::{is_locked_marker, is_requested_wait, is_slow_handler};
 use consign_core::ports::{ParkReason, StoreError};
 use consign_core::relay::pause_reason;
 use consign_core::route::{DestinationName, NoRoute};
-use consign_store::internal::is_missing;
+use consign_store::driver::failure::is_missing;
 use consign_store::pause::Pausable;
 use consign_store::status::{Due, ParkedMessage, WaitingEvent, WaitingEvents};
 use consign_store::{Inbox, Outbox};
@@ -90,7 +89,7 @@ pub struct Group {
 impl Group {
     /// Returns whether the members are pushes whose markers another transaction has locked, as a stuck handler does.
     pub(crate) fn has_locked_markers(&self) -> bool {
-        is_locked_marker(&self.error)
+        FailureReason::parse(&self.error).is_locked_marker()
     }
 }
 
@@ -212,7 +211,7 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
 
     let mut age = event.age;
     // A push that has only just timed out has not failed yet. The relay stores another reason if the handler runs on.
-    let last_error = event.last_error.filter(|error| !is_slow_handler(error));
+    let last_error = event.last_error.filter(|error| !FailureReason::parse(error).is_slow_handler());
     let (cause, error) = match (&route, last_error) {
         (_, Some(error)) if error == no_rule => (Cause::NoRoute, error),
         // If this service only consumes, the outbox may belong to a relay with a different config.
@@ -223,7 +222,7 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
         (_, Some(error)) if FailureReason::parse(&error).is_postponement() => {
             (age >= GRACE).then_some((Cause::Queued, error))?
         }
-        (_, Some(error)) if is_requested_wait(&error) => {
+        (_, Some(error)) if FailureReason::parse(&error).is_requested_wait() => {
             (age >= GRACE).then(|| (Cause::Queued, push_error(&error)))?
         }
         // Most pushes of a failing handler wait untried, and quote the error of those that were tried.

@@ -13,11 +13,11 @@ use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig};
 use consign_core::event::EventId;
 use consign_core::failure::FailureReason;
-use consign_core::internal::split_waiting_mark;
 use consign_store::Outbox;
 use consign_store::criteria::{Criteria, FoundEvent};
 use consign_store::destination::DestinationFilter;
-use consign_store::internal::{select_stored_pushes, skip_events, without_kept_rows};
+use consign_store::outbox::maintenance::decide::{skip_events, without_kept_rows};
+use consign_store::outbox::push::select_stored_pushes;
 use consign_store::record::{Audit, DeadEvent};
 
 use crate::dead::LetterId;
@@ -164,5 +164,8 @@ impl<'a> WaitingPushes<'a> {
 
 /// Returns the error without a suffix such as "(waits for a successful call to app)".
 fn last_error(event: &DeadEvent) -> &str {
-    event.last_error.as_deref().map_or("no error was recorded", |error| split_waiting_mark(error).0)
+    event
+        .last_error
+        .as_deref()
+        .map_or("no error was recorded", |error| FailureReason::split_waiting_mark(error).0)
 }

@@ -2,8 +2,8 @@
 
 use consign_core::ports::StoreError;
 use consign_core::value::Timestamp;
-use consign_store::internal::local_time;
 use consign_store::mapping::OutboxMapping;
+use consign_store::operators::local_time::local_time;
 use consign_store::{Database, Outbox};
 
 use crate::age::{Moment, parse_moment};

@@ -13,7 +13,7 @@
 mod broker;
 pub(crate) mod command;
 pub(crate) mod connection;
-pub(crate) mod consumers;
+pub mod consumers;
 mod error;
 pub(crate) mod fastjson;
 mod messages;
@@ -23,7 +23,8 @@ mod topic;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_socket::internal::lookup::{self, Tries};
+use consign_socket::lookup;
+use consign_socket::lookup::Tries;
 use serde::de::DeserializeOwned;
 
 pub use broker::{Broker, BrokerRuntime, BrokerSettings, ServerVersion};
@@ -143,7 +144,7 @@ pub struct Admin {
     login: Option<Arc<LiveCredentials>>,
     /// Whether calls use the process's [`lookup`] timeout instead of `options.deadline`, and repeat an unanswered
     /// request if that is safe.
-    pub(crate) makes_lookups: bool,
+    makes_lookups: bool,
 }
 
 impl Admin {
@@ -152,6 +153,12 @@ impl Admin {
         let security = Arc::new(Security::new(options.tls.clone()));
         let login = options.credentials.as_ref().map(LiveCredentials::new).map(Arc::new);
         Self { options, security, login, makes_lookups: false }
+    }
+
+    /// Gives each call the timeout and the retries of a lookup, in place of the deadline in the options.
+    #[must_use]
+    pub fn for_lookups(self) -> Self {
+        Self { makes_lookups: true, ..self }
     }
 
     /// Returns the client's options.

@@ -6,6 +6,6 @@
 
 #[cfg(test)]
 mod fuzz;
-pub(crate) mod link;
-pub(crate) mod route;
-pub(crate) mod send;
+pub mod link;
+pub mod route;
+pub mod send;

@@ -1,5 +1,5 @@
 //! A thin client for Apache RocketMQ 5. It reports every status to the caller, and never retries a message.
-//! An admin client that is set up for lookups (`internal::for_lookups`) repeats an unanswered request if that is safe.
+//! An admin client that is set up for lookups (`Admin::for_lookups`) repeats an unanswered request if that is safe.
 //!
 //! - [`Producer`]: sends normal and transactional (half) messages, and receives the broker's status checks.
 //! - [`Consumer`]: receives, acknowledges, postpones and dead-letters messages.
@@ -11,7 +11,7 @@
 
 pub mod admin;
 mod body;
-mod classic;
+pub mod classic;
 mod code;
 mod consumer;
 mod credentials;
@@ -19,8 +19,6 @@ mod error;
 mod generated;
 mod group_settings;
 mod identity;
-#[doc(hidden)]
-pub mod internal;
 mod message;
 mod options;
 mod producer;

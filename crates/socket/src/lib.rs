@@ -6,10 +6,10 @@ use std::net::SocketAddr;
 
 use tokio::net::TcpStream;
 
-use crate::internal::addresses::{NEXT_ADDRESS_AFTER, connect_with};
+use crate::addresses::{NEXT_ADDRESS_AFTER, connect_with};
 
-#[doc(hidden)]
-pub mod internal;
+pub mod addresses;
+pub mod lookup;
 pub mod password;
 mod tls;
 pub mod url;

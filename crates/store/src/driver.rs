@@ -42,13 +42,13 @@ use crate::schema::steps::Migrations;
 use crate::table::introspection::catalog::Catalog;
 
 mod connector;
-pub(crate) mod database;
+pub mod database;
 pub(crate) mod dialect;
 mod encryption;
-pub(crate) mod failure;
+pub mod failure;
 mod fast_pool;
 mod handler_pool;
-pub(crate) mod identity;
+pub mod identity;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 mod plain;
@@ -57,21 +57,13 @@ pub mod postgres;
 mod query;
 mod row;
 mod server;
-pub(crate) mod server_pool;
+pub mod server_pool;
 pub(crate) mod session;
 #[cfg(feature = "sqlite")]
 pub mod sqlite;
 pub(crate) mod unit;
 mod value;
-pub(crate) mod version;
-
-/// What single drivers add to the crate's `internal` module.
-pub(crate) mod internal {
-    #[cfg(feature = "mysql")]
-    pub use super::mysql::tls_parameters::{
-        explain_unsupported, is_tls_name, strengthens_tls, translate_tls,
-    };
-}
+pub mod version;
 
 /// Generates [`Database`] and the dispatch to each driver, from lines of `Variant = module if "feature";`.
 macro_rules! drivers {

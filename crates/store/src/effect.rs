@@ -21,19 +21,13 @@ use crate::outbox::relay::settling::count;
 use crate::table::diagnostic::cut;
 
 mod before_call;
-mod first_push;
+pub mod first_push;
 pub(crate) mod follow_up;
 mod in_doubt;
 mod operators;
 pub(crate) mod record_lookup;
 pub(crate) mod results;
 pub(crate) mod tables;
-
-/// Plumbing between consign's own crates. It is not part of the API, and may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::first_push::{FirstPush, FirstPushes};
-}
 
 pub use in_doubt::InDoubtTable;
 pub use operators::OpenEffects;

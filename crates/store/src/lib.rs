@@ -17,21 +17,19 @@
     allow(dead_code, unused_imports, unused_macros, reason = "some code serves only the other drivers")
 )]
 
-mod driver;
+pub mod driver;
 pub mod effect;
 mod findings;
 #[cfg(test)]
 mod fuzz;
-mod inbox;
-#[doc(hidden)]
-pub mod internal;
+pub mod inbox;
 pub mod once;
-mod operators;
-mod outbox;
-mod schema;
+pub mod operators;
+pub mod outbox;
+pub mod schema;
 mod sql;
 pub mod statement;
-mod table;
+pub mod table;
 pub mod transaction;
 
 pub use crate::driver::modules::*;

@@ -10,21 +10,21 @@
 //! | `clock`, `local_time` | the database's clock and time zone |
 //! | `source` | the checks of source tables |
 
-pub(crate) mod audit;
-pub(crate) mod clock;
+pub mod audit;
+pub mod clock;
 pub mod criteria;
 pub mod destination;
-pub(crate) mod entry;
+pub mod entry;
 pub mod history;
-pub(crate) mod local_time;
-pub(crate) mod lookup;
+pub mod local_time;
+pub mod lookup;
 pub mod pause;
 pub(crate) mod process;
 pub mod reconcile;
 pub mod record;
 pub mod replay;
 pub mod retention;
-pub(crate) mod source;
+pub mod source;
 pub mod status;
 pub mod trace;
 pub mod walk;

@@ -44,17 +44,17 @@ use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
 pub(crate) mod append;
-pub(crate) mod exclusive;
-pub(crate) mod maintenance;
+pub mod exclusive;
+pub mod maintenance;
 pub mod order;
-pub(crate) mod order_index;
-pub(crate) mod ordered;
+pub mod order_index;
+pub mod ordered;
 pub(crate) mod prepared;
-pub(crate) mod push;
-pub(crate) mod queries;
-pub(crate) mod relay;
+pub mod push;
+pub mod queries;
+pub mod relay;
 pub mod row;
-pub(crate) mod source;
+pub mod source;
 
 /// After this many empty claims in a row, a cheap poll runs before each claim. One is too few: a busy relay
 /// also has an empty claim now and then, and the poll would add latency.

@@ -18,5 +18,5 @@ pub mod introspection;
 pub mod mapping;
 pub(crate) mod new_index;
 pub(crate) mod pushed_payload;
-pub(crate) mod search_path;
+pub mod search_path;
 mod survey;

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use anyhow::{Context, bail, ensure};
 use consign_config::Config;
-use consign_config::internal::Location;
+use consign_config::connection::database::Location;
 use consign_config::scratch::Scratch;
 use tokio::process::{Child, Command};
 

@@ -4,9 +4,9 @@ use std::fmt::{self, Write as _};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use consign_core::internal::HttpSafeguard;
-use consign_core::internal::source::SourceSafeguard;
+use consign_core::relay::http::safeguard::HttpSafeguard;
 use consign_core::safeguard::{Safeguard, remove};
+use consign_core::source::SourceSafeguard;
 
 use crate::guard::StoreGuard;
 use crate::options::{Cut, Options};

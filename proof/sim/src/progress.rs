@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_core::internal::allow_waking;
 use consign_core::outcome::{Outcome, partition_reason};
 use consign_core::ports::Readiness;
+use consign_core::relay::failures::recall::allow_waking;
 use consign_core::relay::{Command, DeadHead, Input, Order, Relay, RelaySettings};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::settle::Transition;

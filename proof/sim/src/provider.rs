@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
-use consign_core::internal::allow_waking;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 use consign_core::ports::Readiness;
+use consign_core::relay::failures::recall::allow_waking;
 use consign_core::relay::{Command, DeadHead, Input, Order, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits};

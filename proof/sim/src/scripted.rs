@@ -12,7 +12,7 @@ mod search;
 mod slow_receivers;
 mod system;
 
-use consign_core::internal::HttpSafeguard;
+use consign_core::relay::http::safeguard::HttpSafeguard;
 
 /// The number of seeds with which a script runs.
 pub(crate) const SEEDS: u64 = 4;

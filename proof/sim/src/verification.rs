@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use consign_core::internal::verification::{
+use consign_core::verification::{
     Baseline, Declared, Observation, Page, PartitionOffsets, Position, Progress, Range, RangeCount, Record,
     Round, SentEvents, Settings, Verification,
 };

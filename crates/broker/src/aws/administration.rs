@@ -22,8 +22,9 @@ use tokio::time::Instant;
 use super::connection::AwsClient;
 use super::failure::{AwsFailure, AwsFailureKind};
 use super::{AwsBroker, Queue, Service, is_fifo};
-use crate::admin::{BrokerAdmin, CONSUMERS_UNKNOWN, Depth, DepthCounter, Inspector, Lookup, Request};
-use crate::internal::LoginAnswer;
+use crate::admin::{
+    BrokerAdmin, CONSUMERS_UNKNOWN, Depth, DepthCounter, Inspector, LoginAnswer, Lookup, Request,
+};
 
 /// The longest retention that SQS allows, in seconds. It deletes older messages even if they are unread.
 const RETENTION_SECONDS: u32 = 14 * 24 * 60 * 60;

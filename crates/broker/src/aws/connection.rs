@@ -8,8 +8,8 @@ use std::time::Duration;
 use aws_credential_types::Credentials;
 use aws_sdk_sns::types::Subscription;
 use aws_sdk_sqs::error::{ProvideErrorMetadata, SdkError};
-use consign_socket::internal::lookup::{self, Tries};
-use consign_socket::url;
+use consign_socket::lookup::Tries;
+use consign_socket::{lookup, url};
 
 use super::AwsError;
 use super::credentials::{CredentialChain, loader};

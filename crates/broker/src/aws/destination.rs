@@ -11,9 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use consign_core::event::Event;
-use consign_core::internal::{DENIED, NO_SUBSCRIBER};
 use consign_core::lease::Publish;
-use consign_core::outcome::{Outcome, Proof, UnknownReason};
+use consign_core::outcome::{DENIED, NO_SUBSCRIBER, Outcome, Proof, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
@@ -26,7 +25,7 @@ use super::failure::{AwsFailure, AwsFailureKind};
 use super::message::{self, Outgoing};
 use super::{AwsBroker, check_name, is_fifo};
 use crate::custom::CustomDestination;
-use crate::internal::WireMessage;
+use crate::envelope::WireMessage;
 
 /// The interval between probes while the service is unavailable.
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(1);

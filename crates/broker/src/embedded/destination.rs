@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 use super::SharedQueueFile;
 use super::writer::{PublishCommand, WriterCommand};
 use crate::envelope;
-use crate::internal::WireMessage;
+use crate::envelope::WireMessage;
 
 /// A destination whose route keys are topics of the embedded queue.
 #[derive(Clone, Debug)]

@@ -9,8 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use consign_core::event::Event;
-use consign_core::internal::NO_SUBSCRIBER;
-use consign_core::outcome::{Outcome, Proof, UnknownReason};
+use consign_core::outcome::{NO_SUBSCRIBER, Outcome, Proof, UnknownReason};
 use consign_core::ports::Readiness;
 use sqlx::sqlite::SqliteConnection;
 use sqlx::{Connection, Row, SqliteExecutor};

@@ -2,7 +2,7 @@
 
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 
 use super::{Options, Provider};
 use crate::admin::{BrokerAdmin, Request};

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consign_failpoint as failpoint;
-use consign_socket::internal::addresses::{AGE_MAX, Failed, NEXT_ADDRESS_AFTER, connect_with};
+use consign_socket::addresses::{AGE_MAX, Failed, NEXT_ADDRESS_AFTER, connect_with};
 use consign_socket::{Tls, TlsError};
 use http_body_util::{BodyExt, Full};
 use hyper::HeaderMap;

@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
-use consign_core::event::Event;
-use consign_core::internal::{OUTBOX_HEADER, forwarded_json};
+use consign_core::event::{Event, OUTBOX_HEADER};
+use consign_core::forwarded::forwarded_json;
 use consign_core::json::{Json, unmarked};
 use consign_core::route::DestinationName;
 use hyper::Method;
@@ -22,7 +22,7 @@ use serde_json::value::RawValue;
 use super::rules::ReceiverKind;
 use super::{Credentials, Options, Url, signing, wall_clock};
 use crate::envelope;
-use crate::internal::WireMessage;
+use crate::envelope::WireMessage;
 
 const BODY_BYTES_MAX: usize = 1 << 20;
 

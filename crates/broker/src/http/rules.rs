@@ -14,7 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use consign_core::effect::{Answer, LearntBy, Reply, Verdict};
 use consign_core::event::Event;
-use consign_core::internal::RETRY_LATER_REMARK;
+use consign_core::failure::reason::RETRY_LATER_REMARK;
 use consign_core::json::{Json, unmarked};
 use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 

@@ -276,7 +276,7 @@ async fn a_connection_in_constant_use_is_not_reused_beyond_its_maximum_age() {
     tokio::time::pause();
     let young = host.idle().expect("a new connection is reused");
 
-    tokio::time::advance(consign_socket::internal::addresses::AGE_MAX).await;
+    tokio::time::advance(consign_socket::addresses::AGE_MAX).await;
     host.keep(young);
 
     assert!(host.idle().is_none());

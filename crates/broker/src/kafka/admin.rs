@@ -22,7 +22,7 @@ use tokio::runtime::Handle;
 
 use super::connection::{PASSWORD_ADVICE, Sasl, read_token};
 use super::{ConnectOptions, KafkaError};
-use crate::internal::LoginAnswer;
+use crate::admin::LoginAnswer;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// A request gives up once all brokers have been reported down this often. One report is not enough: a name

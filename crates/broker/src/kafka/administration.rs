@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 use consign_core::delivery::Position;
 use consign_core::finding::{Finding, Severity, counted};
 use consign_core::route::DestinationName;
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 use serde_json::{Value, json};
 
 use super::{Admin, DebeziumFormat, KafkaError, LATE, Lag, PartitionLag, Search, Topology};

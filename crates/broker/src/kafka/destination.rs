@@ -30,7 +30,7 @@ mod expiry;
 mod holds;
 mod outcome;
 mod producers;
-pub(crate) mod record;
+pub mod record;
 mod topics;
 
 pub use self::debezium::{ColumnKind, ColumnType, Converter, DebeziumFormat, Part};

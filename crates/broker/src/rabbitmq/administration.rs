@@ -8,8 +8,9 @@ use consign_core::finding::{Finding, Severity, counted};
 use consign_core::route::DestinationName;
 
 use super::{Queue, QueueCounter, QueueKind, Topology, requeue};
-use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request};
-use crate::internal::{LoginAnswer, is_queue_denied};
+use crate::admin::{
+    BrokerAdmin, Depth, DepthCounter, Inspector, LoginAnswer, Lookup, Request, is_queue_denied,
+};
 
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use consign_amqp::{FieldTable, FieldValue, Properties, Publication, UndecodableProperties};
 use consign_core::delivery::Message;
-use consign_core::event::{Event, Headers, NAME_BYTES_MAX};
-use consign_core::internal::AMQP_PROPERTY_PREFIX;
+use consign_core::event::{AMQP_PROPERTY_PREFIX, Event, Headers, NAME_BYTES_MAX};
 
 use super::properties;
 use crate::envelope;

@@ -7,7 +7,7 @@ use consign_amqp::Properties;
 use consign_core::event::NAME_BYTES_MAX;
 
 /// The properties that an event can set. Messages are always persistent, and RabbitMQ checks `user_id` itself.
-pub const SETTABLE: [&str; 10] = [
+pub const AMQP_PROPERTIES: [&str; 10] = [
     "app_id",
     "content_encoding",
     "content_type",
@@ -44,7 +44,12 @@ pub(super) fn set(properties: &mut Properties, name: &str, value: String) -> Res
         "reply_to" => properties.reply_to = Some(value),
         "timestamp" => properties.timestamp = Some(number(name, &value, "of seconds since 1970")?),
         "type" => properties.kind = Some(value),
-        _ => return Err(format!("{name:?} is not an AMQP property: use one of {}", SETTABLE.join(", "))),
+        _ => {
+            return Err(format!(
+                "{name:?} is not an AMQP property: use one of {}",
+                AMQP_PROPERTIES.join(", ")
+            ));
+        }
     }
     Ok(())
 }
@@ -83,7 +88,7 @@ mod tests {
 
     #[test]
     fn each_settable_property_is_listed_under_its_own_name() {
-        for name in SETTABLE {
+        for name in AMQP_PROPERTIES {
             let mut properties = Properties::default();
 
             set(&mut properties, name, "7".into()).unwrap();

@@ -28,7 +28,7 @@ use super::outcome::{Overlap, is_denied_key, outcome};
 use super::properties;
 use super::rebinding::OwnBindings;
 use super::server::ServerRelease;
-use crate::internal::WireMessage;
+use crate::envelope::WireMessage;
 
 /// Maximum number of publisher channels. More channels do not increase throughput.
 pub const CHANNELS_MAX: u8 = 4;

@@ -8,8 +8,8 @@
 use anyhow::Context;
 use consign_core::finding::{Finding, counted};
 use consign_core::route::DestinationName;
+use consign_rocketmq::admin::consumers::is_broadcasting;
 use consign_rocketmq::admin::{Admin, AdminError};
-use consign_rocketmq::internal::is_broadcasting;
 
 use super::destination::classic::KeyPlacement;
 use super::message_id::derive_message_id;

@@ -27,11 +27,11 @@ use self::mapping::Mapping;
 use self::outcome::{outcome, refused};
 use super::CONNECT_ADVICE;
 use super::message_id::MessageIds;
-use crate::internal::WireMessage;
+use crate::envelope::WireMessage;
 
 mod accepted;
 mod batch;
-pub(crate) mod classic;
+pub mod classic;
 mod groups;
 pub(super) mod mapping;
 mod outcome;

@@ -2,12 +2,12 @@
 //! is one function for each way to publish: directly to the master brokers (*classic*), or through a proxy.
 
 use consign_rocketmq::admin::Admin;
-use consign_rocketmq::internal::accepts_login;
+use consign_rocketmq::classic::link::accepts_login;
 use consign_rocketmq::{CallError, Code, Options, Producer};
 use tokio::time::Instant;
 
 use super::Topic;
-use crate::internal::LoginAnswer;
+use crate::admin::LoginAnswer;
 
 /// Asks the masters, because name servers check no credentials. One master that accepts them is enough.
 pub async fn try_classic_login(admin: &Admin) -> anyhow::Result<LoginAnswer> {

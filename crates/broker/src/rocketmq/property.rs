@@ -1,7 +1,6 @@
 //! The user properties that consign sets in addition to the headers of [`crate::envelope`].
 
-use consign_core::event::Event;
-use consign_core::internal::ROCKETMQ_PROPERTY_PREFIX;
+use consign_core::event::{Event, ROCKETMQ_PROPERTY_PREFIX};
 use consign_rocketmq::admin::is_system_property;
 
 /// The event id, when it is not the message id.
@@ -15,9 +14,9 @@ pub(super) const EMPTY: &str = "consign-empty";
 pub(super) const ALL: [&str; 3] = [EVENT_ID, EVENT_TYPE, EMPTY];
 
 /// The parts of a message that an event can set with a header, after `ROCKETMQ_PROPERTY_PREFIX`.
-pub const SETTABLE: [&str; 2] = ["tag", "keys"];
+pub const ROCKETMQ_PROPERTIES: [&str; 2] = ["tag", "keys"];
 
-/// Returns the value that the event gives to one of [`SETTABLE`].
+/// Returns the value that the event gives to one of [`ROCKETMQ_PROPERTIES`].
 pub(super) fn set_by<'e>(event: &'e Event, property: &str) -> Option<&'e str> {
     let header =
         event.headers.iter().rfind(|(name, _)| name.strip_prefix(ROCKETMQ_PROPERTY_PREFIX) == Some(property));

@@ -1,9 +1,9 @@
 //! The findings of `doctor`, their fixes, and what `status` and `trace` read.
 
 use aws_sdk_sqs::types::QueueAttributeName::{KmsMasterKeyId, Policy, RedrivePolicy};
-use consign_broker::admin::{BrokerAdmin, CONSUMERS_UNKNOWN, DepthCounter, Inspector, Lookup};
+use consign_broker::admin::{BrokerAdmin, CONSUMERS_UNKNOWN, DepthCounter, Inspector, LoginAnswer, Lookup};
+use consign_broker::aws::administration::try_login as try_aws_login;
 use consign_broker::aws::{Administration, AwsBroker, Queue};
-use consign_broker::internal::{LoginAnswer, try_aws_login};
 use consign_core::finding::Severity;
 use consign_core::outcome::Outcome;
 use consign_core::route::DestinationName;

@@ -5,7 +5,7 @@
 
 use consign_config::internal::use_stored_names;
 use consign_config::{ConfigArguments, parts};
-use consign_operations::internal::confirm_changes;
+use consign_operations::changes::confirm_changes;
 use consign_operations::output::{self, Exit};
 use serde_json::json;
 

@@ -8,10 +8,11 @@ use consign_config::internal::use_stored_names;
 use consign_config::parts;
 use consign_config::{Config, ConfigArguments};
 use consign_core::finding::counted;
-use consign_operations::internal::{of_half, with_config_flag};
+use consign_operations::internal::of_half;
+use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::{self, Decisions, Exit, Form, Payload, Table};
 use consign_store::Inbox;
-use consign_store::internal::LocalTimes;
+use consign_store::operators::local_time::LocalTimes;
 use consign_store::record::{ConflictFilter, ConflictRecord};
 use serde_json::{Map, Value, json};
 

@@ -74,7 +74,7 @@ pub async fn serve(
     let broker = Box::pin(Broker::open(&config, ProcessClock::start())).await?;
     sampler::poll_brokers(&config, &broker, &dashboard, &mut tasks)?;
     sampler::poll_other_queues(&broker, &dashboard, &mut tasks)?;
-    consign_dashboard::internal::poll_external_queues(&broker, &dashboard, &mut tasks)?;
+    consign_dashboard::external::poll_external_queues(&broker, &dashboard, &mut tasks)?;
     dashboard.follow_pauses(&store, part, &mut tasks);
     dashboard.join_others(&mut tasks);
 

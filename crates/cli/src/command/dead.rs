@@ -5,14 +5,15 @@
 //! `queue` handles dead letters that are in a broker's queue, and `resolve` in-doubt HTTP calls.
 
 use anyhow::Context;
-use consign_config::internal::open_store_for_outboxes;
 use consign_config::internal::use_stored_names;
+use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_config::{Config, ConfigArguments};
 use consign_core::event::EventId;
+use consign_operations::dead::listing::{filtered_consumer, list_letters, named_dead_queue};
+use consign_operations::dead::times::LetterTimes;
 use consign_operations::dead::{
     Decider, Filters, Letter, LetterId, Listing, Verb, find, letter, missing, too_old,
 };
-use consign_operations::internal::{LetterTimes, filtered_consumer, list_letters, named_dead_queue};
 use consign_operations::output::{self, Exit, Form, Table};
 use serde_json::{Map, Value, json};
 

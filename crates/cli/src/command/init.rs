@@ -35,7 +35,7 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
-use consign_config::internal::Location;
+use consign_config::connection::database::Location;
 use consign_config::{Config, StoreConfig, parts};
 use consign_operations::output::{self, Exit, Table};
 use serde_json::json;
@@ -170,7 +170,7 @@ async fn connect(draft: &mut Draft, arguments: &Arguments, url: &str) -> anyhow:
         Location::Server { url, .. } => {
             let opened = parts::open_to_look(&store, None).await.map_err(|error| {
                 // A server that has reported its version has accepted the login.
-                if !consign_store::internal::outdated_servers().is_empty() {
+                if !consign_store::driver::version::outdated_servers().is_empty() {
                     return anyhow!("{error:#}");
                 }
                 anyhow!("{error:#}\nCheck the address, user and password, and that the database exists.")

@@ -7,15 +7,18 @@
 use std::io::{IsTerminal, stderr, stdin};
 
 use anyhow::{anyhow, ensure};
-use consign_config::internal::{MigrationPlan, for_each_outbox, load_for_databases, open_store_for_outboxes};
+use consign_config::internal::load_for_databases;
+use consign_config::parts::store::connect::open_store_for_outboxes;
+use consign_config::parts::store::for_each_outbox;
+use consign_config::parts::store::schema::MigrationPlan;
 use consign_config::{Config, ConfigArguments, parts};
 use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
-use consign_operations::internal::{
-    StoredPauses, exclusive_order_warning, unfilled_marker_columns, unmoved_tables_note,
-    unread_outbox_findings,
-};
+use consign_operations::exclusive_order::exclusive_order_warning;
+use consign_operations::internal::unfilled_marker_columns;
 use consign_operations::output::{self, Exit, Progress};
+use consign_operations::pause::places::StoredPauses;
+use consign_operations::schema_layout::{unmoved_tables_note, unread_outbox_findings};
 use consign_store::{Migration, Rebuilds};
 
 use super::doctor;

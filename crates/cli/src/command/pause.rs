@@ -1,8 +1,9 @@
 //! `consign pause` and `consign resume`: stop and continue a destination or a consumer in all processes.
 
 use consign_config::ConfigArguments;
-use consign_config::internal::{open_store_for_outboxes, use_stored_names};
-use consign_operations::internal::with_config_flag;
+use consign_config::internal::use_stored_names;
+use consign_config::parts::store::connect::open_store_for_outboxes;
+use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::{self, Exit};
 use consign_operations::pause::{self, Pausable};
 use serde_json::json;

@@ -11,7 +11,7 @@ use consign_config::{Config, ConfigArguments, parts};
 use consign_core::finding::counted;
 use consign_operations::age;
 use consign_operations::output::{self, Exit, Progress};
-use consign_store::internal::LocalTimes;
+use consign_store::operators::local_time::LocalTimes;
 use consign_store::record::{PurgeMarkers, PurgePlan, PurgeReport};
 use futures_util::FutureExt;
 use serde_json::json;

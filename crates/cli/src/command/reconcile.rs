@@ -14,8 +14,9 @@ use consign_config::internal::use_stored_names;
 use consign_config::parts::{self, Store};
 use consign_config::{Config, ConfigArguments};
 use consign_operations::age;
-use consign_operations::internal::{Hold, Risk, accept_losses, check_reported, review_repairs};
 use consign_operations::output::{self, Exit, Form, Progress};
+use consign_operations::reconcile::continuous::losses::{accept_losses, check_reported};
+use consign_operations::reconcile::repair::review::{Hold, Risk, review_repairs};
 use consign_operations::reconcile::repair::{self, REPAIRS_MAX};
 use consign_operations::reconcile::{self, Checked, Options, Reconciler};
 

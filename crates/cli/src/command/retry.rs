@@ -2,13 +2,14 @@
 
 use anyhow::ensure;
 use consign_config::ConfigArguments;
-use consign_config::internal::{open_store_for_outboxes, use_stored_names};
+use consign_config::internal::use_stored_names;
+use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_core::finding::counted;
 use consign_core::route::DestinationName;
 use consign_operations::dead::{LetterId, letter};
-use consign_operations::internal::{push_outboxes, select_pushes};
 use consign_operations::output::{Decisions, Exit, Form};
 use consign_operations::retry;
+use consign_operations::waiting_pushes::{push_outboxes, select_pushes};
 use consign_store::criteria::Criteria;
 use consign_store::destination::DestinationFilter;
 use serde_json::Map;

@@ -34,20 +34,22 @@ use consign::service::assembly::{Ended, Service};
 use consign::shutdown::{Shutdown, shutdown};
 use consign_core::finding::{Finding, Severity};
 use consign_store::Inbox;
-use consign_store::internal::{content_findings, keep_handler_connection};
+use consign_store::driver::database::keep_handler_connection;
+use consign_store::inbox::content::content_findings;
 use futures_util::future::OptionFuture;
 use tokio::task::JoinSet;
 
 use crate::reload::{Reloads, reconfigure_dashboard, rotate_credentials};
 use crate::{signals, supervisor};
-use consign_config::internal::{background_marker_retention, has_shards};
+use consign_config::internal::background_marker_retention;
+use consign_config::parts::store::connect::has_shards;
 use consign_config::parts::{AnyFilter, Broker, Store, running};
 use consign_config::{Config, ConfigArguments, TransactionConfig};
 use consign_dashboard::health::Health;
 use consign_dashboard::{Dashboard, Part, sampler};
 use consign_operations::age;
-use consign_operations::internal::record_baselines;
 use consign_operations::output::Exit;
+use consign_operations::reconcile::continuous::baseline::record_baselines;
 use opening::OpenedStores;
 use relay_record::RelayRecord;
 use relays::Relays;
@@ -274,7 +276,7 @@ fn start_sampling(
         let inbox = opened.inbox.as_ref().filter(|_| part.watches_inbox);
         sampler::poll_stores(config, &[], inbox, dashboard, monitoring);
         if opened.outbox.is_some() {
-            consign_dashboard::internal::check_logins(dashboard, monitoring);
+            consign_dashboard::logins::check_logins(dashboard, monitoring);
         }
         if role.consumes() {
             sampler::poll_brokers(config, broker, dashboard, monitoring)?;
@@ -283,7 +285,7 @@ fn start_sampling(
 
     if dashboard.is_exported() {
         sampler::poll_other_queues(broker, dashboard, monitoring)?;
-        consign_dashboard::internal::poll_external_queues(broker, dashboard, monitoring)?;
+        consign_dashboard::external::poll_external_queues(broker, dashboard, monitoring)?;
     }
     Ok(())
 }

@@ -9,13 +9,14 @@ mod record;
 
 use std::time::Duration;
 
-use consign_config::internal::{open_store_for_outboxes, use_stored_names};
+use consign_config::internal::use_stored_names;
 use consign_config::parts::Store;
+use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_config::{Config, ConfigArguments, parts};
-use consign_core::internal::shell_option;
+use consign_core::printed::shell_option;
 use consign_operations::output::{self, Decisions, Exit, Form};
 use consign_store::Inbox;
-use consign_store::internal::skip_parked;
+use consign_store::inbox::skip::skip_parked;
 use consign_store::record::Audit;
 
 use crate::actor::ActorArguments;

@@ -10,7 +10,7 @@ use anyhow::Context;
 use consign_config::internal::load_for_databases;
 use consign_config::{ConfigArguments, parts};
 use consign_operations::output::{self, Exit};
-use consign_store::internal::source_statements;
+use consign_store::outbox::source::listing::source_statements;
 
 use super::usage;
 

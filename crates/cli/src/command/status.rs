@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use consign_config::ConfigArguments;
-use consign_config::internal::open_store_for_outboxes;
-use consign_operations::internal::Status;
+use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_operations::output::{self, Exit};
-use consign_store::internal::Totals;
+use consign_operations::status::Status;
+use consign_store::outbox::queries::status::Totals;
 use tokio::time::MissedTickBehavior;
 
 mod glance;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use consign_config::ConfigArguments;
-use consign_operations::internal::make_readable;
 use consign_operations::output::{self, Exit};
 use consign_operations::places::Places;
+use consign_operations::trace::readable::make_readable;
 use consign_operations::trace::{Contents, Tracer};
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 use consign_store::trace::SEARCHED_MAX;
 
 #[derive(Debug, clap::Args)]

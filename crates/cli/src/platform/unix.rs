@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign::shutdown::ShutdownTrigger;
-use consign_core::internal::shell_word;
+use consign_core::printed::shell_word;
 use tempfile::NamedTempFile;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{Instant, timeout};

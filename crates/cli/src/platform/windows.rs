@@ -6,7 +6,7 @@ use std::process::{Command, ExitCode, ExitStatus};
 use std::sync::Arc;
 
 use consign::shutdown::ShutdownTrigger;
-use consign_core::internal::shell_word;
+use consign_core::printed::shell_word;
 use tempfile::NamedTempFile;
 use tokio::signal::windows::{CtrlBreak, CtrlC, ctrl_break, ctrl_c, ctrl_close};
 

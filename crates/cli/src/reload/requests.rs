@@ -1,7 +1,7 @@
 //! Answers SIGHUP and `consign reload`, which exist only on Unix.
 
 use anyhow::Context;
-use consign_config::internal::check_new_outboxes;
+use consign_config::parts::store::connect::check_new_outboxes;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::socket::{Rejected, ReloadListener, ReloadVerdict};

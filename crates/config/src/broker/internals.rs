@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use consign_broker::internal::{DeadTopicCounter, LoginAnswer, ResendFailure, WireMessage};
+use consign_broker::admin::LoginAnswer;
+use consign_broker::envelope::WireMessage;
+use consign_broker::rabbitmq::resend::ResendFailure;
+use consign_broker::rocketmq::dead_topic::DeadTopicCounter;
 use consign_core::delivery::Message;
 use consign_core::event::Event;
 use consign_core::finding::Finding;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use consign_core::finding::Finding;
-use consign_core::internal::shell_operand;
+use consign_core::printed::shell_operand;
 
 /// Returns a warning about the config key `key` if all local users can read the file at `path`.
 pub fn check_permissions(key: &str, path: &Path) -> Option<Finding> {

@@ -9,9 +9,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_broker::internal::{AMQP_PROPERTIES, ROCKETMQ_PROPERTIES};
+use consign_broker::rabbitmq::properties::AMQP_PROPERTIES;
+use consign_broker::rocketmq::property::ROCKETMQ_PROPERTIES;
+use consign_core::event::{AMQP_PROPERTY_PREFIX, ROCKETMQ_PROPERTY_PREFIX};
 use consign_core::finding::Finding;
-use consign_core::internal::{AMQP_PROPERTY_PREFIX, ROCKETMQ_PROPERTY_PREFIX};
 use consign_store::ids::IdSettings;
 use consign_store::mapping::Identifier;
 use consign_store::retention::OnSent;

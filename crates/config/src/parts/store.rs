@@ -19,7 +19,7 @@ use consign::pause::Pauses;
 use consign_core::ports::StoreError;
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::relay::Order;
-use consign_store::internal::Servers;
+use consign_store::driver::server_pool::Servers;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use consign_store::order::{OrderSettings, OrderStatus};
 use consign_store::retention::Keeping;
@@ -31,15 +31,15 @@ use futures_util::{StreamExt, stream};
 use super::relay_options;
 use crate::{Config, InboxConfig, OutboxConfig, TransactionConfig};
 
-pub(crate) mod connect;
+pub mod connect;
 mod debezium;
 mod effects;
-pub(crate) mod findings;
+pub mod findings;
 mod pauses;
-pub(crate) mod relayed;
-pub(crate) mod schema;
-pub(crate) mod servers;
-pub(crate) mod transactions;
+pub mod relayed;
+pub mod schema;
+pub mod servers;
+pub mod transactions;
 
 pub use connect::{Reach, open_store, open_store_to, open_to_look};
 
@@ -162,7 +162,7 @@ impl Store {
             inbox = inbox.with_outbox(outbox_mapping(outbox)?);
         }
         if config.settings().purges_own_markers_only {
-            inbox = consign_store::internal::limit_purges(inbox, crate::internal::marker_names(config));
+            inbox = consign_store::inbox::purge::limit_purges(inbox, crate::internal::marker_names(config));
         }
         Ok(inbox)
     }

@@ -110,7 +110,7 @@ sections! {
         pub retry_delay_seconds: u64 = ConsumerSettings::default().retry_delay.as_secs(),
         /// While every message fails with a [data error](../behaviour/failures.md#consumers), the consumer
         /// reads at full speed until this many are parked. 1 to 1000000.
-        pub parked_max: u64 = consign_core::internal::PARKED_MAX.into(),
+        pub parked_max: u64 = consign_core::consumer::pacing::PARKED_MAX.into(),
         /// What to do after recording a conflict in `consign_conflict`: `"record_and_ack"`, `"dead_letter"`,
         /// or `"stop"` to stop the consumer.
         pub on_conflict: String = "record_and_ack".into(),

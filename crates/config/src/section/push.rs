@@ -9,7 +9,6 @@ pub mod direct;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_core::internal::limit_push_attempts;
 use consign_core::relay::RelaySettings;
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, RouteTable};
@@ -122,7 +121,7 @@ pub fn retry_policies(
 }
 
 /// Marks in `routes` the consumers for whose pushes the user has set `attempts_max` or `max_age_seconds`. That
-/// limit then also applies to an event type that never succeeds. See [`limit_push_attempts`].
+/// limit then also applies to an event type that never succeeds. See [`RouteTable::limit_push_attempts`].
 pub fn mark_explicit_limits(checker: &Checker<'_>, consumers: &[RawConsumer], routes: &mut RouteTable) {
     for (index, consumer) in consumers.iter().enumerate() {
         let Some((name, destination)) = consumer.name.as_deref().zip(destination_of(consumer)) else {
@@ -137,7 +136,7 @@ pub fn mark_explicit_limits(checker: &Checker<'_>, consumers: &[RawConsumer], ro
             ["attempts_max", "max_age_seconds"].iter().any(|key| checker.has(&format!("{section}.{key}")))
         };
         if sections.iter().any(has_limit) {
-            limit_push_attempts(routes, name, destination);
+            routes.limit_push_attempts(name, destination);
         }
     }
 }

@@ -4,7 +4,7 @@
 //! parsed, and [`translate`] converts its query afterwards. The TLS parameters that any MySQL URL may have are left to
 //! the store's `translate_tls`, which runs last.
 
-use consign_store::internal::{explain_unsupported, is_tls_name, strengthens_tls};
+use consign_store::mysql::tls_parameters::{explain_unsupported, is_tls_name, strengthens_tls};
 use consign_store::postgres;
 
 use super::{ConnectionUrl, Secret};

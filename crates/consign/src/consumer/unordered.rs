@@ -8,12 +8,11 @@ use std::sync::{Mutex, PoisonError};
 
 use consign_core::declared::{DeclaredChange, DeclaredConsumer};
 use consign_core::delivery::Message;
-use consign_core::internal::lacks_aggregate;
 
 /// Logs the first message of each consumer in this process that is pushed without an aggregate.
 pub fn warn_if_unordered(consumer: &DeclaredConsumer, message: &Message, change: &DeclaredChange) {
     static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    if lacks_aggregate(consumer, change)
+    if consumer.lacks_aggregate(change)
         && WARNED.lock().unwrap_or_else(PoisonError::into_inner).insert(consumer.name().to_owned())
     {
         tracing::warn!(

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use consign_broker::internal::KeptSlot;
+use consign_broker::http::slots::KeptSlot;
 use consign_core::event::EventId;
 use consign_core::outcome::{Outcome, UnknownReason};
 use futures_util::FutureExt;

@@ -12,7 +12,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use consign_core::ports::StoreError;
-use consign_store::internal::{is_leader, yield_leadership};
+use consign_store::outbox::exclusive::{is_leader, yield_leadership};
 use consign_store::{Database, ExclusiveOutbox};
 use tokio::time::{Instant, sleep};
 

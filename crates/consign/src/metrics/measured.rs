@@ -10,9 +10,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use consign_core::event::EventId;
-use consign_core::internal::NO_SUBSCRIBER;
 use consign_core::lease::{Claim, ClaimRequest, Publish};
-use consign_core::outcome::Outcome;
+use consign_core::outcome::{NO_SUBSCRIBER, Outcome};
 use consign_core::ports::{
     Claimed, ClaimedEvents, Destination, OutboxStore, PublishMode, Readiness, ReportOutcome, StoreError,
 };

@@ -18,8 +18,9 @@ use consign_core::relay::{Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::RandomSource;
-use consign_store::internal::{foreign_marks, reads_in_sequence, waiting_rows};
 use consign_store::order::OrderSettings;
+use consign_store::outbox::exclusive::reads_in_sequence;
+use consign_store::outbox::source::{foreign_marks, waiting_rows};
 use consign_store::{
     Backend, Database, DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox, SourceOutbox, SourceTable,
 };

@@ -11,7 +11,7 @@ use consign_core::ports::{Destination, Readiness, StoreError};
 use consign_core::route::{DestinationName, RouteTable};
 use consign_store::criteria::Criteria;
 use consign_store::destination::DestinationFilter;
-use consign_store::internal::count_due_rows;
+use consign_store::outbox::source::state::count_due_rows;
 use consign_store::{Outbox, SourceTable};
 use futures_util::FutureExt;
 use tokio::sync::watch;

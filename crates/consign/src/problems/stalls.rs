@@ -16,7 +16,8 @@ use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_store::Backend;
-use consign_store::internal::{record_activity, take_marking_failure};
+use consign_store::outbox::relay::idle::record_activity;
+use consign_store::outbox::source::take_marking_failure;
 use tokio::time::Instant;
 
 use crate::consumer::progress::one_line;

@@ -6,10 +6,10 @@
 
 use std::time::Duration;
 
-use consign_core::internal::{Recall, allow_waking, poll_recall};
+use consign_core::relay::failures::recall::{Recall, allow_waking, poll_recall};
 use consign_core::relay::{Order, Relay};
 use consign_core::time::Monotonic;
-use consign_store::internal::Recaller;
+use consign_store::outbox::relay::recall::Recaller;
 use consign_store::{Backend, Outbox};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 use consign_core::problem::{Problem, ProblemKind};
-use consign_store::internal::{check_clocks, purge_markers_with_pauses, purge_scope_digest};
+use consign_store::inbox::purge::{purge_markers_with_pauses, purge_scope_digest};
+use consign_store::operators::clock::check_clocks;
 use consign_store::record::PurgeMarkers;
 use consign_store::{Database, Inbox};
 use tokio::time::sleep;

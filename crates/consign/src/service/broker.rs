@@ -96,7 +96,10 @@ impl ChosenBroker {
         #[cfg(feature = "rabbitmq")]
         if let (Self::RabbitMq { exchange, .. }, AnyDestination::RabbitMq(destination)) = (self, destination)
         {
-            consign_broker::internal::keep_bindings(destination, &topology(exchange, subscriptions));
+            consign_broker::rabbitmq::publisher::keep_bindings(
+                destination,
+                &topology(exchange, subscriptions),
+            );
         }
     }
 

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
-use consign_store::internal::with_exact_payload;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
+use consign_store::schema::with_exact_payload;
 use consign_store::{Database, Inbox};
 use sqlx::Pool;
 

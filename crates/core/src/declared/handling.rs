@@ -9,10 +9,10 @@ use std::time::Duration;
 use crate::answer::uuid_of;
 use crate::declared::binding::header;
 use crate::delivery::Message;
-use crate::event::{Aggregate, EventId, NewEvent};
+use crate::event::{Aggregate, EventId, NewEvent, REPROCESSED_HEADER};
 use crate::forwarded::forwarded_headers;
-use crate::internal::REPROCESSED_HEADER;
 use crate::operation::Operation;
+use crate::route::DEFAULT_OUTBOX;
 use crate::route::DestinationName;
 
 pub use crate::event::PUSHED_HEADER;
@@ -97,4 +97,10 @@ pub(super) fn pushed(
         route_key: Some(format!("{PUSH_ROUTE_PREFIX}{consumer}")),
         delay: Duration::ZERO,
     }
+}
+
+/// Returns the id under which an event is pushed straight from this outbox. `key` is its idempotency key, which only
+/// its own outbox keeps unique. Handlers store the result, so it must never change.
+pub fn push_id(outbox: &str, key: &str) -> String {
+    if outbox == DEFAULT_OUTBOX { key.to_owned() } else { uuid_of(&format!("outbox {outbox} {key}")) }
 }

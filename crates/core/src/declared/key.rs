@@ -1,7 +1,7 @@
 //! Key templates: how a business key is formed from a message's values.
 
 use crate::declared::binding::{BindingSource, Bindings, Fields};
-use crate::internal::OUTBOX_HEADER;
+use crate::event::OUTBOX_HEADER;
 use crate::value::{Value, ValueType};
 
 /// The template of a business key, such as `order:{order_id}:paid`. Placeholders are binding names.

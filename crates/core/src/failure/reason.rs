@@ -149,7 +149,7 @@ impl<'a> FailureReason<'a> {
     }
 
     /// Returns the reason and its waiting mark, which is empty if there is none.
-    pub(crate) fn split_waiting_mark(text: &str) -> (&str, &str) {
+    pub fn split_waiting_mark(text: &str) -> (&str, &str) {
         let start = text.rfind(WAITING).max(text.rfind(WAITING_FOR_ROUTE)).filter(|_| text.ends_with(')'));
         text.split_at(start.unwrap_or(text.len()))
     }
@@ -167,30 +167,30 @@ impl<'a> FailureReason<'a> {
     }
 
     /// Returns whether the event was unroutable because the broker denied access. That cause begins with its code.
-    pub(crate) fn is_denial(self) -> bool {
+    pub fn is_denial(self) -> bool {
         let Self::Unroutable(cause) = self.root_cause() else { return false };
-        cause.split(' ').next().and_then(|code| code.parse().ok()) == Some(crate::internal::DENIED)
+        cause.split(' ').next().and_then(|code| code.parse().ok()) == Some(crate::outcome::DENIED)
     }
 
     /// Returns whether another transaction has locked the marker of a push, as a stuck handler does. The relay that
     /// waits for that handler knows this without a further push.
-    pub(crate) fn is_locked_marker(self) -> bool {
+    pub fn is_locked_marker(self) -> bool {
         matches!(self, Self::HandlerFailed(answer) if answer.contains(LOCKED_MARKER))
             || matches!(self, Self::Unknown(HANDLER_OVERDUE) | Self::Other(HANDLER_OVERDUE))
     }
 
     /// Returns whether an HTTP call has timed out, or waits because others have.
-    pub(crate) fn is_call_timeout(self) -> bool {
+    pub fn is_call_timeout(self) -> bool {
         matches!(self.root_cause(), Self::Unknown(NO_RESPONSE) | Self::Other(NO_RESPONSE))
     }
 
     /// Returns whether a push has only just timed out, and its handler may still succeed.
-    pub(crate) fn is_slow_handler(self) -> bool {
+    pub fn is_slow_handler(self) -> bool {
         self == Self::Unknown(HANDLER_SLOW)
     }
 
     /// Returns whether the handler of a push has asked for a later retry, or has answered 429.
-    pub(crate) fn is_requested_wait(self) -> bool {
+    pub fn is_requested_wait(self) -> bool {
         let cause @ Self::HandlerFailed(answer) = self.root_cause() else { return false };
         let is_retry_later =
             answer.strip_prefix("500").is_some_and(|rest| rest.starts_with(RETRY_LATER_REMARK));

@@ -6,12 +6,12 @@
 
 use std::collections::BTreeMap;
 
+use crate::event::REPROCESSED_HEADER;
 use crate::guard::{Progress, Verdict};
 use crate::inbox::{
     EachFailed, FailureOrigin, Handler, HandlerError, InboxFailure, ProcessError, Processed, SkipWarning,
     Success, Work, cutoff,
 };
-use crate::internal::REPROCESSED_HEADER;
 use crate::ports::{Advance, CommitError, InboxStore, InboxTransaction, Mark, StoreError};
 use crate::safeguard::Safeguard;
 

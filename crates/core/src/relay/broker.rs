@@ -8,7 +8,7 @@
 mod judge;
 mod late_routes;
 mod publisher;
-pub(crate) mod returns;
+pub mod returns;
 mod stall;
 mod throttle;
 

@@ -2,7 +2,7 @@
 
 pub(super) mod backoff;
 pub(super) mod circuit;
-pub(crate) mod recall;
+pub mod recall;
 pub(super) mod route_circuit;
 pub(super) mod route_wait;
 pub(super) mod stagger;

@@ -31,9 +31,9 @@
 mod domain;
 mod evidence;
 mod judge;
-pub(crate) mod kept;
+pub mod kept;
 mod queue;
-pub(crate) mod safeguard;
+pub mod safeguard;
 mod schedule;
 mod state;
 mod throughput;

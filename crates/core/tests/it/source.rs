@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use consign_core::event::{Event, EventId, REPEAT};
 use consign_core::failure::FailureReason;
-use consign_core::internal::source::{
-    Action, Answer, CopyFacts, CopyOrigin, Cursor, Page, Read, Review, Row, RowKey, RowState, Sequence,
-    SourceLeader, Step, StoredState, Table, UnfinishedRetries, Written,
-};
 use consign_core::lease::ClaimRequest;
 use consign_core::outcome::Outcome;
 use consign_core::ports::Claimed;
 use consign_core::relay::{DeadHead, Input, Order, RelaySettings};
 use consign_core::settle::{Settled, Transition};
+use consign_core::source::{
+    Action, Answer, CopyFacts, CopyOrigin, Cursor, Page, Read, Review, Row, RowKey, RowState, Sequence,
+    SourceLeader, Step, StoredState, Table, UnfinishedRetries, Written,
+};
 use consign_core::time::Monotonic;
 
 use crate::harness::{

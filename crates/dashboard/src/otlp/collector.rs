@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use consign_socket::internal::addresses::{Failed, NEXT_ADDRESS_AFTER, connect_with, resolve_shuffled};
+use consign_socket::addresses::{Failed, NEXT_ADDRESS_AFTER, connect_with, resolve_shuffled};
 use consign_socket::{Tls, TlsOptions};
 use http_body_util::Full;
 use hyper::body::Bytes;

@@ -1,7 +1,7 @@
 //! The Audit page: operators' actions from `consign_audit`, newest first. Each database stores the entries about
 //! its own rows, and has its own tab.
 
-use consign_store::internal::LocalTimes;
+use consign_store::operators::local_time::LocalTimes;
 use maud::html;
 
 use super::frame;

@@ -7,16 +7,17 @@
 use std::collections::BTreeMap;
 
 use consign::metrics::catalog::DEAD_QUEUE_MESSAGES;
-use consign_config::internal::for_each_outbox;
 use consign_config::parts::missing_schema;
+use consign_config::parts::store::for_each_outbox;
 use consign_config::{Config, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::dead::{Letter, LetterId, Verb, find, notes_on_queues};
+use consign_operations::dead_topic::DeadTopic;
 use consign_operations::dry_run::{Outcome, try_message};
 use consign_operations::external::DeadQueue;
-use consign_operations::internal::{DeadTopic, of_half};
+use consign_operations::internal::of_half;
 use consign_store::criteria::{Count, FoundEvent, Page, Position};
-use consign_store::internal::LocalTimes;
+use consign_store::operators::local_time::LocalTimes;
 use hyper::StatusCode;
 use maud::{Markup, html};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};

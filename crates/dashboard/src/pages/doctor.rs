@@ -4,9 +4,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use consign_config::internal::{OutboxFinding, has_shards};
+use consign_config::parts::store::connect::has_shards;
+use consign_config::parts::store::findings::OutboxFinding;
 use consign_core::finding::Severity;
-use consign_operations::internal::{Shown, findings_by_outbox, select_findings};
+use consign_operations::doctor::by_outbox::{Shown, findings_by_outbox, select_findings};
 use hyper::header::REFRESH;
 use maud::{Markup, html};
 use tokio::time::Instant;

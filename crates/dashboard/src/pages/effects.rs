@@ -11,7 +11,7 @@ use consign_core::event::EventId;
 use consign_operations::dead::{Letter, LetterId, Verb};
 use consign_operations::effects;
 use consign_store::Outbox;
-use consign_store::internal::LocalTimes;
+use consign_store::operators::local_time::LocalTimes;
 use maud::{Markup, html};
 
 use super::act::incomplete_form;

@@ -8,16 +8,18 @@ use std::sync::Arc;
 
 use consign_config::OutboxConfig;
 use consign_core::event::EventId;
+use consign_operations::changes::crossing::ConsumerChanges;
 use consign_operations::dead::LetterId;
 use consign_operations::horizon;
-use consign_operations::internal::{
-    ConsumerChanges, LinkTarget, LinkedReport, PushReplay, RecordLink, TraceVerdict, make_readable,
-    trace_with_links,
-};
+use consign_operations::internal::trace_with_links;
 use consign_operations::places::Places;
+use consign_operations::push_replay::PushReplay;
 use consign_operations::trace::Tracer;
+use consign_operations::trace::links::{LinkTarget, LinkedReport, RecordLink};
+use consign_operations::trace::readable::make_readable;
 use consign_operations::trace::report::{Evidence, Fact, Handoff};
-use consign_socket::internal::lookup;
+use consign_operations::trace::verdict::TraceVerdict;
+use consign_socket::lookup;
 use maud::{Markup, html};
 
 use super::other_services::RecordList;

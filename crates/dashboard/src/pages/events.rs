@@ -10,8 +10,8 @@ use consign_operations::output::shortened;
 use consign_operations::reach;
 use consign_store::Outbox;
 use consign_store::criteria::{Count, Criteria, FoundEvent, Position};
-use consign_store::internal::LocalTimes;
 use consign_store::mapping::STATUSES;
+use consign_store::operators::local_time::LocalTimes;
 use maud::{Markup, html};
 
 use super::parts::{

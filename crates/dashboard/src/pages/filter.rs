@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use consign_config::OutboxConfig;
 use consign_core::route::DestinationName;
-use consign_operations::internal::{When, push_outboxes, select_pushes};
+use consign_operations::waiting_pushes::{push_outboxes, select_pushes};
+use consign_operations::when::When;
 use consign_store::criteria::{Count, Criteria, EXAMINED_MAX, Position};
 use consign_store::destination::DestinationFilter;
 use hyper::StatusCode;

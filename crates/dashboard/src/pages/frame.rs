@@ -1,7 +1,7 @@
 //! The layout of every page: search, navigation, outage notices and footer.
 
 use consign::metrics::catalog::{DISCREPANCIES, EFFECTS_OPEN, EVENTS, INBOX_OPEN};
-use consign_core::internal::printed_time;
+use consign_core::printed::printed_time;
 use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 

@@ -2,7 +2,7 @@
 //! of this dashboard can show or change them.
 
 use consign_config::{DashboardConfig, PublicUrl};
-use consign_operations::internal::Owner;
+use consign_operations::owner::Owner;
 use maud::{Markup, html};
 
 use super::parts::{Level, text};

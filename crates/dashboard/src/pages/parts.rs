@@ -1,10 +1,10 @@
 //! Shared page components. Values from databases and requests are inserted as text, which maud escapes.
 
-use consign_core::internal::{printed_utc, shell_operand, shell_option, shell_word};
+use consign_core::printed::{printed_utc, shell_operand, shell_option, shell_word};
 use consign_operations::dead::LetterId;
-use consign_operations::internal::with_config_flag;
+use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::printable;
-use consign_store::internal::LocalTimes;
+use consign_store::operators::local_time::LocalTimes;
 use maud::{Markup, PreEscaped, html};
 
 use super::visit::Visit;

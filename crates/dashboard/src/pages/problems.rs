@@ -8,10 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::finding::Severity;
-use consign_operations::internal::{
-    Assessment, HealthVerdict, PROBLEMS_SHOWN, RuntimeProblem, Subject, with_config_flag,
-};
+use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::printable;
+use consign_operations::problems::{Assessment, HealthVerdict, PROBLEMS_SHOWN, RuntimeProblem, Subject};
 use maud::{Markup, html};
 use tokio::time::{Instant, timeout};
 

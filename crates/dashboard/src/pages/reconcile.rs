@@ -5,8 +5,10 @@
 //! (right). A *run* is one recorded execution of it. The page only reads those records, and [`crate::schedule`]
 //! runs the checks. It also shows continuous verification, which compares only new events.
 
-use consign_operations::internal::{Unverified, VerificationReport, verification_problems};
+use consign_operations::problems::consumers::verification_problems;
 use consign_operations::reconcile::checks;
+use consign_operations::reconcile::continuous::report::VerificationReport;
+use consign_operations::reconcile::outcome::Unverified;
 use consign_store::reconcile::{DiscrepancyRecord, Run};
 use hyper::header::REFRESH;
 use maud::{Markup, html};

@@ -5,8 +5,9 @@
 //! page then links to the filters that can continue them.
 
 use consign_config::OutboxConfig;
-use consign_operations::internal::{make_readable, of_half, trace_with_links};
+use consign_operations::internal::{of_half, trace_with_links};
 use consign_operations::trace::Tracer;
+use consign_operations::trace::readable::make_readable;
 use consign_operations::trace::report::{Evidence, Reason, Report};
 use consign_store::Outbox;
 use consign_store::criteria::Criteria;

@@ -3,7 +3,7 @@
 //! That verification checks that sent events have their consumer's markers ([`crate::verification`]). The overview
 //! and the Reconcile page show these lines. The English text is `VerificationReport::cell`, as in `consign status`.
 
-use consign_operations::internal::{VerificationReport, VerificationResult};
+use consign_operations::reconcile::continuous::report::{VerificationReport, VerificationResult};
 use maud::{Markup, html};
 
 use super::parts::prose;

@@ -12,7 +12,7 @@ use consign_config::parts::{self, Store};
 use consign_config::{Config, Reach};
 use consign_core::event::Event;
 use consign_core::ports::StoreError;
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 use consign_store::{Inbox, Outbox};
 
 use super::handler_moves::HandlerMoves;

@@ -14,7 +14,8 @@ use std::time::Duration;
 use consign_config::{Config, ConsumerConfig, DestinationConfig};
 use consign_core::declared::{BindingSource, DeclaredConsumer};
 use consign_core::ports::StoreError;
-use consign_store::internal::{EntrySubject, VersionedEntry, sample_markers};
+use consign_store::inbox::names::sample_markers;
+use consign_store::operators::entry::{EntrySubject, VersionedEntry};
 use consign_store::{Database, Inbox};
 use serde::{Deserialize, Serialize};
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_config::internal::Location;
+use consign_config::connection::database::Location;
 use consign_config::{Config, OutboxConfig};
 use serde::{Deserialize, Serialize};
 

@@ -14,7 +14,7 @@ use consign_core::event::EventId;
 use consign_core::finding::Finding;
 use consign_core::route::{DestinationName, Rule};
 use consign_store::destination::DestinationFilter;
-use consign_store::internal::sample_markers;
+use consign_store::inbox::names::sample_markers;
 use consign_store::replay::ReplayFilter;
 
 use super::unless_missing;

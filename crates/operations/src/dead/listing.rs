@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use consign_config::internal::{for_each_outbox, has_shards};
+use consign_config::parts::store::connect::has_shards;
+use consign_config::parts::store::for_each_outbox;
 use consign_config::parts::{Store, missing_schema};
 use consign_config::{Config, ConsumerConfig};
 use consign_store::destination::DestinationFilter;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use consign_config::Config;
 use consign_config::parts::Store;
-use consign_store::internal::LocalTimes;
+use consign_store::operators::local_time::LocalTimes;
 
 use super::letter::{self, Letter};
 

@@ -6,15 +6,18 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use consign_config::Config;
-use consign_config::internal::{
-    self, MANY_OUTBOXES, OutboxFinding, for_each_outbox, has_shards, open_store_for_outboxes,
-};
+use consign_config::internal;
+use consign_config::internal::MANY_OUTBOXES;
 use consign_config::parts::Store;
+use consign_config::parts::store::connect::{has_shards, open_store_for_outboxes};
+use consign_config::parts::store::findings::OutboxFinding;
+use consign_config::parts::store::for_each_outbox;
 use consign_core::finding::{Finding, Severity};
 use consign_store::diagnostic::counted;
 
 use super::{config_findings, consumer_findings, event_findings, growth};
-use crate::internal::{StoredPauses, is_unavailable};
+use crate::internal::is_unavailable;
+use crate::pause::places::StoredPauses;
 use crate::problems::{Assessment, RuntimeProblem};
 
 /// Like [`findings`](super::findings), and says which outbox each finding is about. It uses the connections of `store`

@@ -9,9 +9,10 @@ use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig};
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{Expired, PurgePage, find_old_marker, run_purge_step};
+use consign_store::inbox::purge::find_old_marker;
+use consign_store::outbox::maintenance::retention::{Expired, PurgePage, run_purge_step};
 use consign_store::record::PurgeMarkers;
 use futures_util::future::join_all;
 

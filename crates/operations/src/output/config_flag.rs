@@ -6,7 +6,7 @@
 
 use std::sync::OnceLock;
 
-use consign_core::internal::shell_option;
+use consign_core::printed::shell_option;
 
 const PROGRAM: &str = "consign";
 

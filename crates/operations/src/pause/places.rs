@@ -3,11 +3,12 @@
 //! `consign migrate` copies the pauses to a new database, and `consign doctor` reports copies that differ.
 
 use consign_config::Config;
-use consign_config::internal::{for_each_outbox, has_shards};
 use consign_config::parts::Store;
+use consign_config::parts::store::connect::has_shards;
+use consign_config::parts::store::for_each_outbox;
 use consign_core::finding::{Finding, counted};
 use consign_store::Database;
-use consign_store::internal::is_missing;
+use consign_store::driver::failure::is_missing;
 
 use super::{Pausable, Pause};
 

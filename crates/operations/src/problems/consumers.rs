@@ -4,7 +4,7 @@
 //! has the counts of one consumer's unfinished messages.
 
 use consign_config::Config;
-use consign_core::internal::shell_option;
+use consign_core::printed::shell_option;
 use consign_core::problem::ProblemKind;
 use consign_store::diagnostic::counted;
 use serde_json::Value;
@@ -13,8 +13,9 @@ use super::causes::Symptom;
 use super::{CONFLICTS_OPEN, RuntimeProblem, Subject};
 use crate::dead_topic::DeadTopic;
 use crate::external::DeadQueue;
-use crate::internal::{VerificationProblemKind as Kind, VerificationReport};
 use crate::pause::{self, Pausable};
+use crate::reconcile::continuous::problem::VerificationProblemKind as Kind;
+use crate::reconcile::continuous::report::VerificationReport;
 use crate::status::ServiceStatus;
 use crate::status::checks::{CheckResult, CheckRow};
 use crate::status::workloads::Workload;

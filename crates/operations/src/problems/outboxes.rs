@@ -5,7 +5,7 @@
 
 use consign::internal::shard_subject;
 use consign_config::{Config, OutboxConfig};
-use consign_core::internal::shell_option;
+use consign_core::printed::shell_option;
 use consign_core::problem::ProblemKind;
 use consign_core::route::DestinationName;
 use consign_store::diagnostic::counted;

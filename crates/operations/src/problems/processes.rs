@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use consign_config::Config;
-use consign_core::internal::{printed_utc, shell_option};
+use consign_core::printed::{printed_utc, shell_option};
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::route::DestinationName;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use consign_config::{Config, Reads};
 use consign_core::failure::FailureReason;
 use consign_core::finding::Severity;
-use consign_core::internal::{is_call_timeout, is_denial, is_requested_wait, shell_operand, shell_option};
+use consign_core::printed::{shell_operand, shell_option};
 use consign_store::diagnostic::counted;
 
 use super::causes::Symptom;
@@ -35,7 +35,7 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
             let severity = if group.age >= GRACE { Severity::Error } else { Severity::Warning };
             ("events-failing", severity, failure_fix(config, group))
         }
-        Cause::Queued if is_requested_wait(&group.error) => waiting(&format!(
+        Cause::Queued if FailureReason::parse(&group.error).is_requested_wait() => waiting(&format!(
             "none is needed: the handler of {} has asked to wait, and the relay retries by itself",
             event_types(group)
         )),
@@ -55,7 +55,9 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
     let Some(target) = group.target.as_deref() else { return problem };
     match group.cause {
         Cause::Failed => problem.with_symptom(failure_symptom(config, target, &group.error), [target]),
-        Cause::Unclaimed | Cause::Queued | Cause::Unrecorded if !is_requested_wait(&group.error) => {
+        Cause::Unclaimed | Cause::Queued | Cause::Unrecorded
+            if !FailureReason::parse(&group.error).is_requested_wait() =>
+        {
             problem.with_symptom(Symptom::WaitingEvents, [target])
         }
         _ => problem,
@@ -86,7 +88,7 @@ fn slow_handler_fix(group: &Group) -> String {
 fn failure_fix(config: &Config, group: &Group) -> String {
     let target = group.target.as_deref().unwrap_or_default();
     if let [consumer] = push::consumers_at(config, target).as_slice() {
-        if is_call_timeout(&group.error) {
+        if FailureReason::parse(&group.error).is_call_timeout() {
             return slow_handler_fix(group);
         }
         if FailureReason::parse(&group.error).root_cause().http_status() == Some(503) {
@@ -105,7 +107,7 @@ fn failure_fix(config: &Config, group: &Group) -> String {
     }
     let is_unroutable =
         matches!(FailureReason::parse(&group.error).root_cause(), FailureReason::Unroutable(_))
-            && !is_denial(&group.error);
+            && !FailureReason::parse(&group.error).is_denial();
     let reads =
         config.destinations.iter().find(|(name, _)| name.as_str() == target).map(|(_, it)| it.reads());
     // `reads` says what the destination's consumers read: nothing (HTTP), a topic as a group (Kafka), or a queue.

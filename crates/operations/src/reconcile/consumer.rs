@@ -12,7 +12,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::internal::verification::Progress;
+use consign_core::verification::Progress;
 use consign_store::Database;
 use tokio::time::{Instant, sleep};
 

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use consign_config::Config;
-use consign_config::internal::Location;
+use consign_config::connection::database::Location;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use consign_core::event::{Event, EventId};
-use consign_core::internal::shell_operand;
-use consign_store::internal::is_provisional;
+use consign_core::printed::shell_operand;
+use consign_store::inbox::trace::is_provisional;
 use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow};
 use tokio::time::Instant;
 

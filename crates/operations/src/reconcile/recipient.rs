@@ -12,12 +12,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_config::Config;
-use consign_config::internal::{Applied, applied, is_compacted, keeps_records, processing_time};
-use consign_core::declared::{Bindings, KEY_CHARACTERS_MAX, MessageFormat};
+use consign_config::consumer::applied::Applied;
+use consign_config::internal::{applied, is_compacted, keeps_records, processing_time};
+use consign_core::declared::{Bindings, KEY_CHARACTERS_MAX, MessageFormat, push_id};
 use consign_core::delivery::Message;
 use consign_core::effect::key_of;
-use consign_core::event::Event;
-use consign_core::internal::{OUTBOX_HEADER, push_id};
+use consign_core::event::{Event, OUTBOX_HEADER};
 use consign_store::Inbox;
 
 use crate::owner::Owner;

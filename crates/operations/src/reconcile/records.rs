@@ -18,12 +18,12 @@ use std::sync::Arc;
 
 use consign_config::parts;
 use consign_core::event::{Event, EventId};
-use consign_core::internal::verification::Declared;
-pub(crate) use consign_core::internal::verification::Record;
 use consign_core::ports::{InboxStore, StoreError};
-use consign_socket::internal::lookup;
+use consign_core::verification::Declared;
+pub(crate) use consign_core::verification::Record;
+use consign_socket::lookup;
 use consign_store::Database;
-use consign_store::internal::KeyLookup;
+use consign_store::operators::lookup::KeyLookup;
 use consign_store::retention::OnSent;
 use consign_store::walk::{Position, Rows, TableWalk};
 use tokio::sync::OnceCell;

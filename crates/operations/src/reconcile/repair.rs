@@ -28,7 +28,7 @@ use crate::places::Sender;
 mod journal;
 pub(super) mod order;
 mod resend;
-pub(crate) mod review;
+pub mod review;
 
 use review::{Hold, RepairReview, review_repairs};
 

@@ -9,7 +9,7 @@
 use std::collections::{HashMap, HashSet};
 
 use consign_core::event::Event;
-use consign_store::internal::read_sequences;
+use consign_store::outbox::maintenance::resend::read_sequences;
 use consign_store::walk::{OutboxRow, Position};
 use tokio::time::Instant;
 

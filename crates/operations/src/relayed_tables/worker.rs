@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use consign_config::internal::RouteTarget;
+use consign_config::broker::route_target::RouteTarget;
 use consign_core::ports::StoreError;
 use consign_store::Outbox;
-use consign_store::internal::{EntrySubject, RelayActivity, VersionedEntry, relay_activity};
+use consign_store::operators::entry::{EntrySubject, VersionedEntry};
+use consign_store::outbox::queries::relays::{RelayActivity, relay_activity};
 
 use super::RelayedTable;
 use super::entry::{Entry, unknown_record};

@@ -3,7 +3,7 @@
 use consign_config::Config;
 use consign_config::parts::Store;
 use consign_core::ports::StoreError;
-use consign_store::internal::is_missing;
+use consign_store::driver::failure::is_missing;
 use consign_store::reconcile::Run;
 use serde::Serialize;
 

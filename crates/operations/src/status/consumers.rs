@@ -6,7 +6,7 @@
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig, DestinationConfig, Reads};
 use consign_core::ports::StoreError;
-use consign_store::internal::Totals;
+use consign_store::outbox::queries::status::Totals;
 use futures_util::future::join_all;
 use serde::Serialize;
 use serde_json::Value;

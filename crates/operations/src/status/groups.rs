@@ -4,7 +4,7 @@ use consign_config::{Config, ConsumerConfig};
 use serde_json::{Value, json};
 
 use super::notes::Notes;
-use crate::internal::VerificationReport;
+use crate::reconcile::continuous::report::VerificationReport;
 
 pub(super) async fn read(
     config: &Config,

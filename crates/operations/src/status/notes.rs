@@ -5,7 +5,7 @@
 
 use std::fmt::Display;
 
-use consign_store::internal::Totals;
+use consign_store::outbox::queries::status::Totals;
 use serde::{Serialize, Serializer};
 
 use crate::problems::RuntimeProblem;

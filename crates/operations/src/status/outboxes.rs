@@ -8,18 +8,19 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use consign_config::internal::for_each_outbox;
+use consign_config::parts::store::for_each_outbox;
 use consign_config::parts::{self, Store};
 use consign_config::{Config, OutboxConfig};
-use consign_core::internal::SPACE_IN_ROUTE_KEY;
 use consign_core::ports::StoreError;
+use consign_core::systemic::SPACE_IN_ROUTE_KEY;
 use consign_store::SourceTable;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{
-    LocalTimes, Totals, count_due_rows, find_scheduled_blockers, needs_correction, recurring_source_findings,
-    unsent_status,
-};
+use consign_store::operators::local_time::LocalTimes;
+use consign_store::operators::source::recurring_source_findings;
 use consign_store::order::{BLOCKED_MAX, OrderStatus};
+use consign_store::outbox::ordered::scheduled::find_scheduled_blockers;
+use consign_store::outbox::queries::status::{Totals, needs_correction, unsent_status};
+use consign_store::outbox::source::state::count_due_rows;
 use consign_store::status::{Stuck, UntakenRows};
 use serde::Serialize;
 

@@ -9,7 +9,7 @@ use consign::metrics::Metric;
 use consign::metrics::catalog::{ACCEPTING, DELIVERIES, PUBLISHES};
 use consign_core::ports::StoreError;
 use consign_store::Database;
-use consign_store::internal::is_missing;
+use consign_store::driver::failure::is_missing;
 use serde::Deserialize;
 
 use crate::readiness::UnreadyPart;

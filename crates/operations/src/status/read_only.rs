@@ -2,9 +2,9 @@
 //! cannot report this one.
 
 use consign_config::Config;
-use consign_config::internal::{for_each_outbox, outboxes_by_database};
 use consign_config::parts::Store;
-use consign_store::internal::is_read_only;
+use consign_config::parts::store::{for_each_outbox, outboxes_by_database};
+use consign_store::driver::identity::is_read_only;
 
 use super::notes::Notes;
 use super::outboxes::OutboxesStatus;

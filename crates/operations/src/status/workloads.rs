@@ -9,7 +9,7 @@ use consign_config::{Config, ConsumerConfig};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 use consign_store::Inbox;
-use consign_store::internal::is_missing;
+use consign_store::driver::failure::is_missing;
 use consign_store::record::DeadFilter;
 use serde_json::Value;
 

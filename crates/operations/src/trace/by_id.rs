@@ -15,7 +15,7 @@ use consign_config::OutboxConfig;
 use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use consign_store::diagnostic::counted;
-use consign_store::internal::has_ignored_row;
+use consign_store::outbox::source::trace::has_ignored_row;
 use consign_store::retention::OnSent;
 use futures_util::future::join_all;
 

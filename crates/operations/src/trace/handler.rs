@@ -3,7 +3,7 @@
 //! The handler may record the push under its id, under a key that the config derives, or under a key of its own. The
 //! lookups are those of the verification, so `trace` and `status` see the same records.
 
-use consign_store::internal::KeyRecords;
+use consign_store::inbox::trace::KeyRecords;
 
 use super::report::Reason;
 use crate::places::{Answer, HandlerInbox, Places, QueryError, query};

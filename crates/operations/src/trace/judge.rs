@@ -15,7 +15,8 @@ use consign_core::guard::Verdict;
 use consign_core::operation::Operation;
 use consign_core::value::Timestamp;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{REPLACED, ScheduledBlocker, is_provisional};
+use consign_store::inbox::trace::{REPLACED, is_provisional};
+use consign_store::outbox::ordered::scheduled::ScheduledBlocker;
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
 
 use super::Contents;

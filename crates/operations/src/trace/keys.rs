@@ -8,7 +8,7 @@
 //! some of its work.
 
 use consign_config::Config;
-use consign_store::internal::KeyRecords;
+use consign_store::inbox::trace::KeyRecords;
 use futures_util::future::{join, join_all};
 
 use super::judge::PARTLY_APPLIED;

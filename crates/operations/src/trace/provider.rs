@@ -4,8 +4,8 @@
 use std::fmt::Write;
 
 use crate::output::shortened;
+use consign_core::declared::push_id;
 use consign_core::effect::{LearntBy, Verdict};
-use consign_core::internal::push_id;
 use consign_store::effect::{EffectRecords, ResultRecord};
 
 use super::Contents;

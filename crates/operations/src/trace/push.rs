@@ -4,9 +4,9 @@
 //! to the HTTP handler. The consumer's marker proves only that step. Without a queue ([`report_direct`]), the event
 //! itself is the push. In both cases, only the handler's own record proves that the message was applied.
 
+use consign_core::declared::push_id;
 use consign_core::effect::key_of;
 use consign_core::event::EventId;
-use consign_core::internal::push_id;
 use consign_core::operation::Operation;
 use consign_core::ports::StoreError;
 use consign_store::Outbox;

@@ -4,7 +4,7 @@
 //! line.
 
 use consign_core::ports::StoreError;
-use consign_store::internal::LocalTimes;
+use consign_store::operators::local_time::LocalTimes;
 use consign_store::{Database, Inbox};
 use futures_util::FutureExt;
 

@@ -7,8 +7,8 @@
 //! Each line of the report belongs to a [`Handoff`], a step on the event's path: `Intent` is the outbox row, and
 //! `Effect` is the consumer's change.
 
-use consign_broker::internal::derive_message_id;
-use consign_store::internal::KeyRecords;
+use consign_broker::rocketmq::message_id::derive_message_id;
+use consign_store::inbox::trace::KeyRecords;
 use consign_store::trace::{Searched, Sought};
 use futures_util::future::join_all;
 

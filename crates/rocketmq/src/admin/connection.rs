@@ -8,7 +8,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use consign_socket::internal::addresses::{Failed, NEXT_ADDRESS_AFTER, connect_with, resolve_shuffled};
+use consign_socket::addresses::{Failed, NEXT_ADDRESS_AFTER, connect_with, resolve_shuffled};
 use consign_socket::{Tls, TlsError};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::OnceCell;

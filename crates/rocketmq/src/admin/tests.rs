@@ -415,7 +415,7 @@ fn name_servers_are_addresses_separated_by_semicolons() {
 async fn a_lookup_is_repeated_after_a_lost_connection_unless_it_moves_an_offset() {
     let (reader, _) = peer(vec![Turn::Close, json(r#"{"brokerAddrTable":{}}"#)]).await;
     let (writer, _) = peer(vec![Turn::Close, json("{}")]).await;
-    let [reader, writer] = [reader, writer].map(crate::internal::for_lookups);
+    let [reader, writer] = [reader, writer].map(Admin::for_lookups);
     let update = RemotingCommand::request(request::UPDATE_CONSUMER_OFFSET);
 
     assert_eq!(reader.brokers().await.unwrap(), []);

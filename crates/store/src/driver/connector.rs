@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use consign_socket::internal::addresses::{Failed, first_working, next_login_after};
+use consign_socket::addresses::{Failed, first_working, next_login_after};
 use consign_socket::password::Password;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;

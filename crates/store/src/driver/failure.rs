@@ -4,7 +4,7 @@
 //! every dialect, and only the one that produced an error recognizes it.
 
 use consign_core::ports::StoreError;
-use consign_failpoint::internal::{READ_FAILED, ReadFault, next_read_fault};
+use consign_failpoint::read_fault::{READ_FAILED, ReadFault, next_read_fault};
 use sqlx::error::DatabaseError;
 
 use crate::driver::DIALECTS;

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_socket::internal::addresses::AGE_MAX;
+use consign_socket::addresses::AGE_MAX;
 use futures_util::future::BoxFuture;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};

@@ -22,7 +22,7 @@ mod kept_clauses;
 mod migration;
 pub(crate) mod privileges;
 mod statements;
-pub(crate) mod tls_parameters;
+pub mod tls_parameters;
 pub(crate) mod value;
 mod walk;
 

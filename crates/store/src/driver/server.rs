@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::ports::{CommitError, StoreError};
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 use futures_util::future::BoxFuture;
 use sqlx::{AssertSqlSafe, Connection, SqlSafeStr, Transaction};
 use tokio::time::timeout;

@@ -27,15 +27,6 @@ mod walk;
 
 pub use connection::{Creation, Database, Options};
 
-/// Plumbing between consign's own crates. It is not part of the API, and may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    /// Returns a database whose operations fail until its file exists and can be opened.
-    pub fn unconnected(path: &std::path::Path) -> super::Database {
-        super::Database::unconnected(path.into(), &super::Options::default())
-    }
-}
-
 pub(super) const DIALECT: Dialect = Dialect(&DEFINITION);
 
 static DEFINITION: Definition = Definition {

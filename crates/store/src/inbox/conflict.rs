@@ -1,6 +1,6 @@
 //! Lists and resolves conflicts: messages that reuse a business key with different content.
 
-use consign_core::internal::REPROCESSED_HEADER;
+use consign_core::event::REPROCESSED_HEADER;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use consign_core::finding::{Finding, counted};
 use consign_core::inbox::cutoff;
-use consign_core::internal::shell_option;
 use consign_core::ports::{ParkReason, StoreError};
+use consign_core::printed::shell_option;
 
 use crate::driver::database::Backend;
 use crate::driver::failure::with_migration_advice;

@@ -8,8 +8,9 @@
 
 use std::time::{Duration, Instant};
 
+use consign_core::declared::push_id;
+use consign_core::due::due_time;
 use consign_core::event::Event;
-use consign_core::internal::{due_time, push_id};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use tokio::sync::Mutex;

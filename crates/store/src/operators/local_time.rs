@@ -8,8 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use consign_core::internal::{printed_time, printed_utc};
 use consign_core::ports::StoreError;
+use consign_core::printed::{printed_time, printed_utc};
 use consign_core::value::Timestamp;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;

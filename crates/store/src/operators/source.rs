@@ -32,12 +32,12 @@ use crate::table::introspection::{Column, ColumnKind, catalog};
 use crate::table::mapping::{Identifier, OutboxMapping};
 use crate::{Backend, Intake, Outbox, SourceTable};
 
-pub(crate) mod contradictions;
+pub mod contradictions;
 mod deletes;
 mod marker;
-pub(crate) mod pending;
-pub(crate) mod sequence;
-pub(crate) mod spellings;
+pub mod pending;
+pub mod sequence;
+pub mod spellings;
 
 pub use deletes::DeleteWatch;
 

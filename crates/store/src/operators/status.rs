@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use consign_core::finding::Finding;
-use consign_core::internal::SPACE_IN_ROUTE_KEY;
 use consign_core::ports::ParkReason;
+use consign_core::systemic::SPACE_IN_ROUTE_KEY;
 
 /// The row counts and problems of an outbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -15,7 +15,7 @@ pub(super) mod unclaimed;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use consign_core::internal::sequence::InSequence;
+use consign_core::leader::sequence::InSequence;
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled};

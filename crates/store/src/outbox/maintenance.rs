@@ -8,8 +8,8 @@
 //! | `postponed` | make postponed events due, for a retry or a resume |
 //! | `retention` | purge sent rows, the results of their HTTP calls, and old attempts |
 
-pub(crate) mod decide;
+pub mod decide;
 pub(crate) mod postponed;
 mod replay;
-pub(crate) mod resend;
-pub(crate) mod retention;
+pub mod resend;
+pub mod retention;

@@ -41,7 +41,7 @@ mod claim;
 mod findings;
 mod followers;
 mod partition;
-pub(crate) mod scheduled;
+pub mod scheduled;
 mod status;
 
 use followers::{FollowerScan, FollowerStatements, can_mark};

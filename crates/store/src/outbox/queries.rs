@@ -13,9 +13,9 @@
 mod dead;
 mod find;
 mod list;
-pub(crate) mod relays;
+pub mod relays;
 mod sample;
-pub(crate) mod sent_index;
-pub(crate) mod status;
+pub mod sent_index;
+pub mod status;
 mod trace;
 mod walk;

@@ -1,6 +1,6 @@
 //! Fits error texts into their columns, so that storing a broker's error can never make a settle fail.
 
-use consign_core::internal::split_waiting_mark;
+use consign_core::failure::FailureReason;
 use consign_core::ports::StoreError;
 
 use crate::table::introspection::{Column, Unit};
@@ -16,7 +16,7 @@ const REPLACEMENT: char = '?';
 /// finds its waiting events by this suffix.
 pub fn fitted(text: &str, column: &Column) -> String {
     let limit = column.length.unwrap_or(CHARACTERS_MAX).min(CHARACTERS_MAX);
-    let (reason, mark) = split_waiting_mark(text);
+    let (reason, mark) = FailureReason::split_waiting_mark(text);
     match limit.checked_sub(mark.len() as u64) {
         Some(room) => truncated(reason, column, room) + &truncated(mark, column, limit),
         None => truncated(text, column, limit),

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::statement::flag::{Flag, enabled_flags};
 use crate::table::ids::{IdKind, UuidBytes};
 
-pub(crate) mod catalog;
+pub mod catalog;
 
 /// consign's own column that preserves a producer's delay across retries; see `settle_retry.sql`.
 pub(crate) const DELAY_COLUMN: &str = "consign_delay";

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use consign_conformance::store::request::{claim, ids, settle, sweeping};
 use consign_conformance::store::settlement::retry;
-use consign_core::internal::{EventTypes, RecallKind};
 use consign_core::ports::OutboxStore;
+use consign_core::relay::failures::recall::{EventTypes, RecallKind};
 use consign_core::relay::{BEHIND, DeadHead, Order};
 use consign_core::settle::Settled;
-use consign_store::internal::Recaller;
+use consign_store::outbox::relay::recall::Recaller;
 
 use crate::ordered::BLOCK;
 use crate::site::{Place, Site};

@@ -4,7 +4,7 @@ use consign_conformance::ordered::OrderedRow;
 use consign_conformance::store::request::{claim, ids, sweeping};
 use consign_core::ports::OutboxStore;
 use consign_store::PayloadColumn;
-use consign_store::internal::find_scheduled_blockers;
+use consign_store::outbox::ordered::scheduled::find_scheduled_blockers;
 
 use crate::ordered::BLOCK;
 use crate::site::{Place, Site};

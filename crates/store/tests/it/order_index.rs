@@ -2,8 +2,8 @@
 
 use consign_core::finding::Severity;
 use consign_core::ports::{OutboxStore, StoreError};
-use consign_store::internal::{exclusive_order_finding, has_order_index};
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping, Statuses};
+use consign_store::outbox::order_index::{exclusive_order_finding, has_order_index};
 use consign_store::{Outbox, PayloadColumn, Schema};
 
 use crate::mysql::server::{claim, ids, request};

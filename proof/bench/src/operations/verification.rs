@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use consign_config::{Config, Environment, parts};
-use consign_operations::internal::{VerificationReport, Verifier};
+use consign_operations::reconcile::continuous::Verifier;
+use consign_operations::reconcile::continuous::report::VerificationReport;
 use tokio::time::{Instant, interval, sleep};
 
 use super::{Bench, NAME, POLL_INTERVAL, START_WITHIN};

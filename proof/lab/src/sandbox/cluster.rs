@@ -88,7 +88,7 @@ impl Cluster {
         let mut options = AdminOptions::new(&self.name_servers)?;
         options.deadline = ADMINISTRATION;
         options.credentials = self.credentials();
-        Ok(consign_rocketmq::internal::for_lookups(Admin::new(options)))
+        Ok(Admin::new(options).for_lookups())
     }
 
     fn credentials(&self) -> Option<Credentials> {

@@ -5,9 +5,9 @@
 
 use anyhow::Context;
 use consign_store::Inbox;
-use consign_store::internal::skip_parked;
 use consign_store::mapping::MarkerMapping;
 use consign_store::record::Audit;
+use consign_store::inbox::skip::skip_parked;
 
 pub use super::poison_at_the_head::naive;
 use super::poison_at_the_head::{POISON_ID, fill};

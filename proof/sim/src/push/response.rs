@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
 use consign_core::event::Event;
-use consign_core::internal::RETRY_LATER_REMARK;
+use consign_core::failure::reason::RETRY_LATER_REMARK;
 use consign_core::outcome::{Outcome, Proof, UnknownReason, answer_reason};
 use consign_core::route::DestinationName;
 

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::Event;
-use consign_core::internal::{allow_waking, free_slot, keep_slot};
 use consign_core::lease::{Publish, PublishId};
 use consign_core::ports::{PublishMode, Readiness};
+use consign_core::relay::failures::recall::allow_waking;
+use consign_core::relay::http::kept::{free_slot, keep_slot};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::route::DestinationName;
 use consign_core::time::Monotonic;

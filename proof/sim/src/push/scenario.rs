@@ -5,7 +5,6 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
-use consign_core::internal::limit_push_attempts;
 use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits, RouteTable, Rule, Template};
@@ -154,7 +153,7 @@ impl Scenario {
             .with_retry(BTreeMap::from([(name.clone(), self.retry())]))
             .with_push_retry(CONSUMER, self.retry());
         if self.attempts_max.is_some() {
-            limit_push_attempts(&mut routes, CONSUMER, name);
+            routes.limit_push_attempts(CONSUMER, name);
         }
         routes
     }

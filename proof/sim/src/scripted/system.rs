@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use consign_core::event::Event;
-use consign_core::internal::{
-    Recall, allow_waking, finish_recall, free_slot, keep_slot, limit_push_attempts, poll_recall, running_push,
-};
 use consign_core::lease::{Publish, PublishId};
 use consign_core::outcome::Outcome;
 use consign_core::ports::Readiness;
+use consign_core::relay::failures::recall::{Recall, allow_waking, finish_recall, poll_recall};
+use consign_core::relay::http::kept::{free_slot, keep_slot, running_push};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits, RouteTable, Rule, Template};
@@ -86,7 +85,7 @@ impl Setup {
             }
         };
         if self.receiver == Receiver::HandlersWithLimit {
-            limit_push_attempts(&mut routes, RECEIVER, name.clone());
+            routes.limit_push_attempts(RECEIVER, name.clone());
         }
         routes.with_limits(name, Limits { window: self.concurrency, deadline: Duration::from_secs(15) })
     }

@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use consign_core::internal::source::Sequence;
 use consign_core::relay::Input;
+use consign_core::source::Sequence;
 
 use crate::options::Fault;
 use crate::store::Status;

@@ -3,11 +3,11 @@
 use std::collections::{BTreeSet, HashMap};
 
 use consign_core::event::EventId;
-use consign_core::internal::source::{
+use consign_core::lease::Claim;
+use consign_core::source::{
     ChangedCopy, CopyAttempts, CopyFacts, CopyOrigin, CopyState, CopyUpdate, EntryUpdate, RowKey, RowMark,
     RowState, Transfer,
 };
-use consign_core::lease::Claim;
 use consign_core::time::Monotonic;
 
 use crate::options::Fault;

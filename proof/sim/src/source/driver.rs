@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::EventId;
-use consign_core::internal::source::{
-    Action, Answer, CopyFacts, Handover, RowKey, SourceLeader, Step, Transfer, Write, Written,
-};
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
+use consign_core::source::{
+    Action, Answer, CopyFacts, Handover, RowKey, SourceLeader, Step, Transfer, Write, Written,
+};
 use consign_core::time::Monotonic;
 
 use crate::options::{Fault, millis};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consign_core::event::{Aggregate, Event, EventId, REPEAT};
-use consign_core::internal::source::{RowKey, Sequence, Transfer};
+use consign_core::source::{RowKey, Sequence, Transfer};
 use consign_core::time::Monotonic;
 
 use crate::require;

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use consign_core::internal::source::{RetryState, UnfinishedRetries};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::Claimed;
 use consign_core::relay::Order;
 use consign_core::settle::{Settled, Settlement, SweepRequest, Swept, Transition};
+use consign_core::source::{RetryState, UnfinishedRetries};
 use consign_core::time::Monotonic;
 
 use crate::store::Status;

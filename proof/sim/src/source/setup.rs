@@ -3,10 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use consign_core::internal::source::{Sequence, Table};
 use consign_core::lease::PublishLimits;
 use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
+use consign_core::source::{Sequence, Table};
 
 use crate::draw::Seeded;
 use crate::options::millis;

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::internal::source::{
+use consign_core::source::{
     Cursor, Handover, OrderKey, Page, Progress, Read, Row as ReadRow, RowKey, RowSearch, StoredState,
 };
 use consign_core::time::Monotonic;

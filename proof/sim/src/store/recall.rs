@@ -1,7 +1,7 @@
 //! Makes postponed rows due early, for a relay that asks for that.
 
-use consign_core::internal::{Recall, finish_recall, poll_recall};
 use consign_core::relay::Relay;
+use consign_core::relay::failures::recall::{Recall, finish_recall, poll_recall};
 use consign_core::time::Monotonic;
 
 use super::{SimStore, Status};

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use consign_core::internal::sequence::{self, Fetched, InSequence, Page, PageDecision, Read};
+use consign_core::leader::sequence;
+use consign_core::leader::sequence::{Fetched, InSequence, Page, PageDecision, Read};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::Claimed;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::internal::sequence::{Fetched, InSequence};
+use consign_core::leader::sequence::{Fetched, InSequence};
 use consign_core::leader::{Held, Leader};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};

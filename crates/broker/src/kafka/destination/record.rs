@@ -10,8 +10,8 @@ use rdkafka::message::{Header, Headers as _, OwnedHeaders};
 use super::DestinationOptions;
 use super::debezium::Converted;
 use super::topics::partition_of;
-use crate::envelope::{self, CLOUD_EVENTS_PREFIX};
-use crate::internal::WireMessage;
+use crate::envelope;
+use crate::envelope::{CLOUD_EVENTS_PREFIX, WireMessage};
 use crate::kafka::KafkaError;
 
 /// Checks a topic name against Kafka's rules.

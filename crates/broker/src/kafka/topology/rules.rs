@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign_core::finding::Finding;
-use consign_core::internal::shell_option;
+use consign_core::printed::shell_option;
 
 use super::{Group, Topic};
 use crate::kafka::PartitionLag;

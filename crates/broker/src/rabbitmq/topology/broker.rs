@@ -9,7 +9,8 @@ use consign_amqp::{
     Channel, ChannelError, CloseReason, ConnectError, ConnectOptions, Connection, ExchangeDeclaration,
     FieldTable, QueueDeclaration, QueueStatus,
 };
-use consign_socket::internal::lookup::{self, Tries};
+use consign_socket::lookup;
+use consign_socket::lookup::Tries;
 use tokio::time::timeout;
 
 use super::difference::ArgumentDifference;

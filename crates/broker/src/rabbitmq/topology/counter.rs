@@ -6,7 +6,7 @@ use super::broker::{
     BrokerAnswer, BrokerRefusal, DeclarationMatch, TopologyClient, compare_refusal, unreachable,
 };
 use super::{ACCESS_REFUSED, RESOURCE_LOCKED, TopologyError};
-use crate::internal::QueueRefusal;
+use crate::admin::QueueRefusal;
 
 /// Queries the status of queues over its own persistent connection.
 pub struct QueueCounter {

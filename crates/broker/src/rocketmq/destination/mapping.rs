@@ -11,8 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use consign_core::event::Event;
-use consign_core::internal::ROCKETMQ_PROPERTY_PREFIX;
+use consign_core::event::{Event, ROCKETMQ_PROPERTY_PREFIX};
 use consign_core::outcome::Outcome;
 use consign_rocketmq::{Code, Kind, Message};
 use sha2::{Digest, Sha256};

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use consign_core::finding::Finding;
 use consign_rocketmq::TopicKind;
 use consign_rocketmq::admin::{Admin, AdminError, Broker};
-use consign_rocketmq::internal::{PublishRoute, publish_route};
+use consign_rocketmq::classic::route::{PublishRoute, publish_route};
 
 use super::{Applied, Setup, Topology, TopologyError, durability, groups, topics, unreachable};
 use crate::rocketmq::destination::classic::KeyPlacement;
@@ -144,7 +144,7 @@ fn judge_route(topic: &str, route: &PublishRoute, placement: &KeyPlacement) -> O
 
 #[cfg(test)]
 mod tests {
-    use consign_rocketmq::internal::BrokerQueues;
+    use consign_rocketmq::classic::route::BrokerQueues;
 
     use super::*;
     use crate::rocketmq::destination::classic::KeyMoves;

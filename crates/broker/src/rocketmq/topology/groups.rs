@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use consign_core::finding::Finding;
-use consign_core::internal::shell_word;
+use consign_core::printed::shell_word;
 use consign_rocketmq::admin::{Admin, AdminError, Broker, Consumers, GroupConfig, Subscribed};
 use consign_rocketmq::{Filter, Subscription};
 

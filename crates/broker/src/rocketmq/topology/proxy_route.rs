@@ -5,7 +5,7 @@
 use consign_core::finding::Finding;
 use consign_rocketmq::admin::Admin;
 use consign_rocketmq::{CallError, Code, Options, Producer};
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 use tokio::time::Instant;
 
 use super::Topic;

@@ -10,7 +10,7 @@
 //!   may need those messages, or may replace a consumer that has applied them.
 
 use consign_core::finding::{Finding, counted};
-use consign_core::internal::shell_word;
+use consign_core::printed::shell_word;
 use consign_rocketmq::Subscription;
 use consign_rocketmq::admin::{Admin, AdminError, Broker, GroupConfig};
 

@@ -2,7 +2,7 @@
 //! for delayed messages, and whether the name server lists them.
 
 use consign_core::finding::Finding;
-use consign_core::internal::shell_word;
+use consign_core::printed::shell_word;
 use consign_rocketmq::TopicKind;
 use consign_rocketmq::admin::{Admin, AdminError, Broker, BrokerRuntime, BrokerSettings, TopicConfig};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use consign_amqp::{FieldTable, QueueDeclaration};
-use consign_broker::internal::{binding_failure, keep_bindings};
+use consign_broker::rabbitmq::publisher::{binding_failure, keep_bindings};
 use consign_broker::rabbitmq::{DestinationOptions, Queue, QueueKind, RabbitMqDestination};
 use consign_core::outcome::Outcome;
 use consign_core::ports::PublishMode;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_amqp::{Channel, Connection, ConsumeOptions, FieldTable, Properties, QueueDeclaration, Verdict};
 use consign_broker::custom::Connector;
-use consign_broker::internal::single_active_connector;
+use consign_broker::rabbitmq::single_active::single_active_connector;
 use consign_broker::rabbitmq::{Queue, QueueKind, Topology};
 use consign_core::ports::Source;
 

@@ -1,8 +1,7 @@
 //! Applying and checking topologies.
 
 use consign_amqp::{Channel, FieldTable, QueueDeclaration, Verdict};
-use consign_broker::admin::DepthCounter;
-use consign_broker::internal::is_queue_denied;
+use consign_broker::admin::{DepthCounter, is_queue_denied};
 use consign_broker::rabbitmq::{
     ConnectOptions, Exchange, ExchangeKind, Overflow, Queue, QueueCounter, QueueKind, Topology, TopologyError,
 };

@@ -11,7 +11,8 @@ mod suite;
 use std::time::Duration;
 
 use consign_broker::custom::{Connector, CustomDestination};
-use consign_broker::internal::{ClassicConnector, KeyPlacement, MessageIds};
+use consign_broker::rocketmq::destination::classic::{ClassicConnector, KeyPlacement};
+use consign_broker::rocketmq::message_id::MessageIds;
 use consign_broker::rocketmq::{Admin, AdminOptions, DestinationOptions, Options};
 use consign_core::event::Event;
 use consign_core::outcome::Outcome;

@@ -10,7 +10,8 @@ use consign_core::route::DestinationName;
 use consign_operations::output::{self, Exit};
 use consign_store::Inbox;
 use consign_store::demand::MarkerDemand;
-use consign_store::internal::{content_findings, unfilled_column_findings};
+use consign_store::inbox::content::content_findings;
+use consign_store::inbox::unfilled::unfilled_column_findings;
 use consign_store::mapping::{ComparisonColumn, Identifier};
 use serde_json::{Value, json};
 

@@ -8,8 +8,9 @@ use std::collections::HashSet;
 
 use consign_core::finding::counted;
 use consign_core::ports::StoreError;
+use consign_operations::dead::decision::decide_unforced;
+use consign_operations::dead::listing::list_letters;
 use consign_operations::dead::{COUNTED_MAX, Decider, Filters, Letter, LetterId, Verb, batches};
-use consign_operations::internal::{decide_unforced, list_letters};
 use consign_operations::output::{self, Decisions, Exit, Form, Progress};
 use serde_json::{Map, Value};
 

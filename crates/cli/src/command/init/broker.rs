@@ -17,7 +17,7 @@ use std::net::IpAddr;
 #[cfg(feature = "kafka")]
 use anyhow::Context;
 use anyhow::ensure;
-use consign_config::internal::{check_publish_paths, is_unreachable};
+use consign_config::topology::publish_path::{check_publish_paths, is_unreachable};
 use consign_config::{ConnectionUrl, DestinationConfig, topology};
 use consign_core::finding::{Finding, Severity};
 use consign_store::Database;

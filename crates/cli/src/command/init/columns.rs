@@ -90,7 +90,7 @@ pub async fn section(
 
     // Only exclusive mode needs the order index, so this table was meant to keep its order. Let `mode::section`
     // choose a mode, because the default keeps none.
-    if is_consign_table && consign_store::internal::has_order_index(database, mapping).await? {
+    if is_consign_table && consign_store::outbox::order_index::has_order_index(database, mapping).await? {
         draft.mode = DraftMode::Undecided;
     }
     Ok(errors)

@@ -66,7 +66,7 @@ pub async fn write_kafka_size_limit(
     cluster: &consign_config::KafkaConfig,
     topics: Vec<String>,
 ) -> anyhow::Result<()> {
-    let limits = consign_broker::internal::topic_size_limits(&cluster.admin()?, topics).await;
+    let limits = consign_broker::kafka::topology::topic_size_limits(&cluster.admin()?, topics).await;
     let common = limits.values().max().filter(|limit| Some(*limit) == limits.values().min());
     if let Some(limit) =
         common.filter(|limit| Some(**limit) < consign_config::BrokerConfig::message_bytes_max(cluster))

@@ -13,12 +13,13 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, bail};
-use consign_config::internal::RouteTarget;
+use consign_config::broker::route_target::RouteTarget;
 use consign_config::{Config, parts};
 use consign_core::ports::StoreError;
-use consign_operations::internal::{RelayedTable, describe_targets, qualify_tables};
-use consign_store::internal::{RelayActivity, is_missing, relay_activity};
+use consign_operations::relayed_tables::{RelayedTable, describe_targets, qualify_tables};
+use consign_store::driver::failure::is_missing;
 use consign_store::mapping::Identifier;
+use consign_store::outbox::queries::relays::{RelayActivity, relay_activity};
 use consign_store::{Database, Outbox};
 
 use super::arguments::Arguments;

@@ -8,8 +8,9 @@ use std::fmt::Write;
 use anyhow::Context;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, CommandFactory};
-use consign_core::internal::shell_option;
-use consign_operations::internal::{GUIDES_SCHEMA, RelayedTable};
+use consign_core::printed::shell_option;
+use consign_operations::relayed_tables::RelayedTable;
+use consign_operations::schema_layout::GUIDES_SCHEMA;
 use consign_store::mapping::{Identifier, OutboxMapping};
 
 use super::arguments::{Arguments, describes_existing_table};

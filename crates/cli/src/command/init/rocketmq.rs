@@ -5,7 +5,7 @@
 //! a *name server*, which knows the brokers of each topic.
 
 use anyhow::bail;
-use consign_config::internal::{check_publish_paths, is_unreachable};
+use consign_config::topology::publish_path::{check_publish_paths, is_unreachable};
 use consign_config::{Config, DestinationConfig};
 use consign_store::TypeSource;
 

@@ -16,7 +16,7 @@ use std::path::Path;
 
 use anyhow::ensure;
 use consign_config::parts;
-use consign_operations::internal::GUIDES_SCHEMA;
+use consign_operations::schema_layout::GUIDES_SCHEMA;
 use consign_store::mapping::{Identifier, OutboxMapping};
 
 use super::arguments::Arguments;

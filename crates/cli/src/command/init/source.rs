@@ -26,9 +26,9 @@ use anyhow::ensure;
 use consign_core::ports::StoreError;
 use consign_operations::output::printable;
 use consign_store::ValueCounts;
-use consign_store::internal::filtered_value_counts;
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::OutboxMapping;
+use consign_store::outbox::source::survey::filtered_value_counts;
 
 use super::arguments::Arguments;
 use super::draft::{Draft, Usage, usage};

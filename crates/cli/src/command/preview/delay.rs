@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use consign_broker::internal::WireMessage;
+use consign_broker::envelope::WireMessage;
 use consign_config::DestinationConfig;
 use consign_config::internal::delivery_delay;
 use consign_core::event::Event;

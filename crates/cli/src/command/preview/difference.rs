@@ -6,7 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use consign_broker::internal::{AMQP_PROPERTIES, ROCKETMQ_PROPERTIES, WireMessage};
+use consign_broker::envelope::WireMessage;
+use consign_broker::rabbitmq::properties::AMQP_PROPERTIES;
+use consign_broker::rocketmq::property::ROCKETMQ_PROPERTIES;
 use consign_core::json::Json;
 
 use super::bounded;

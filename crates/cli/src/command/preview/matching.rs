@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::fmt::Write;
 
-use consign_broker::internal::WireMessage;
+use consign_broker::envelope::WireMessage;
 use consign_operations::output::{printable, printable_json, shortened};
 use serde_json::{Value, json};
 

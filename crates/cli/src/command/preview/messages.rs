@@ -5,12 +5,11 @@ use std::collections::{BTreeSet, HashSet};
 use std::fmt::Write;
 
 use anyhow::Context;
-use consign_broker::envelope::NULL_PAYLOAD;
-use consign_broker::internal::WireMessage;
+use consign_broker::envelope::{NULL_PAYLOAD, WireMessage};
 use consign_config::{Config, Database, OutboxConfig, parts};
 use consign_core::route::Route;
 use consign_operations::output::{Payload, printable};
-use consign_store::internal::{LatestEvents, LatestRow, latest_events};
+use consign_store::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 use serde_json::{Value, json};
 
 use super::delay::Timing;

@@ -18,7 +18,7 @@ use std::path::Path;
 use anyhow::{Context, bail, ensure};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use consign_broker::internal::ROCKETMQ_PROPERTIES;
+use consign_broker::rocketmq::property::ROCKETMQ_PROPERTIES;
 use consign_core::delivery::Message;
 use consign_core::json::{Json, unmarked};
 

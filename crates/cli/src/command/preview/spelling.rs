@@ -3,7 +3,7 @@
 //! none.
 
 use consign_config::Database;
-use consign_config::internal::Location;
+use consign_config::connection::database::Location;
 use consign_store::introspection::{Column, ColumnKind};
 
 /// The reserved words that are likely as names of an outbox's columns.

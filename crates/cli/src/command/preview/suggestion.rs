@@ -7,15 +7,16 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use consign_broker::internal::{AMQP_PROPERTIES, ROCKETMQ_PROPERTIES};
+use consign_broker::rabbitmq::properties::AMQP_PROPERTIES;
+use consign_broker::rocketmq::property::ROCKETMQ_PROPERTIES;
 use consign_config::{Config, OutboxConfig, parts};
+use consign_core::event::{AMQP_PROPERTY_PREFIX, ROCKETMQ_PROPERTY_PREFIX};
 use consign_core::finding::counted;
-use consign_core::internal::{AMQP_PROPERTY_PREFIX, ROCKETMQ_PROPERTY_PREFIX};
 use consign_core::json::Json;
 use consign_core::ports::StoreError;
 use consign_core::relay::Order;
-use consign_store::internal::{LatestRow, latest_events};
 use consign_store::mapping::Identifier;
+use consign_store::outbox::source::latest::{LatestRow, latest_events};
 use consign_store::{Outbox, SourceTable, SqlExpression, TypeSource, WhenSent};
 use serde_json::json;
 

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use consign_config::internal::open_store_for_outboxes;
 use consign_config::parts::Store;
+use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_config::{Config, OutboxConfig};
 use consign_core::finding::counted;
 use consign_core::ports::StoreError;
 use consign_operations::age;
 use consign_operations::output::{self, Exit, Progress};
-use consign_store::internal::{Expired, LocalTimes, PurgePage, run_purge_step};
+use consign_store::operators::local_time::LocalTimes;
+use consign_store::outbox::maintenance::retention::{Expired, PurgePage, run_purge_step};
 use consign_store::retention::Retention;
 use consign_store::retention::{PurgeStep, SentPosition, StepSize};
 use serde_json::json;

@@ -9,11 +9,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign_core::event::EventId;
-use consign_core::internal::printed_utc;
+use consign_core::printed::printed_utc;
 use consign_operations::age;
-use consign_operations::internal::{Hold, Unverified, is_overdue};
 use consign_operations::output::{self, Form, Table};
+use consign_operations::reconcile::outcome::{Unverified, is_overdue};
 use consign_operations::reconcile::repair::Repair;
+use consign_operations::reconcile::repair::review::Hold;
 use consign_operations::reconcile::{Checked, Place, Reconciler};
 use consign_store::Database;
 use consign_store::diagnostic::counted;

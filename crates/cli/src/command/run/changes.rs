@@ -10,12 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_config::Config;
-use consign_config::internal::with_outboxes_of;
 use consign_config::parts::Store;
+use consign_config::parts::store::connect::with_outboxes_of;
 use consign_core::ports::StoreError;
-use consign_operations::internal::{
-    consumer_changes, diverted_applied_types, diverted_declared_types, record_consumers, record_outboxes,
-};
+use consign_operations::changes::routes::{diverted_applied_types, diverted_declared_types};
+use consign_operations::changes::{consumer_changes, record_consumers, record_outboxes};
 use consign_store::Inbox;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;

@@ -2,13 +2,15 @@
 
 use consign::opening::{is_unavailable, retry_while_unavailable};
 use consign::partitions::RelayOutbox;
-use consign_broker::internal::is_broker_outage;
+use consign_broker::admin::is_broker_outage;
 use consign_store::Inbox;
 
 use super::worker::{self, Worker};
 use super::{Controls, ProcessRole};
 use consign_config::Config;
-use consign_config::internal::{first_usable_outbox, has_shards, set_up_databases, set_up_topology};
+use consign_config::internal::{set_up_databases, set_up_topology};
+use consign_config::parts::store::connect::has_shards;
+use consign_config::parts::store::relayed::first_usable_outbox;
 use consign_config::parts::{self, Reach, Store};
 use consign_dashboard::Dashboard;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use consign::draw::SystemDraw;
 use consign_config::Config;
 use consign_core::time::RandomSource;
-use consign_operations::internal::RelayRecorder;
+use consign_operations::relayed_tables::RelayRecorder;
 use consign_store::Database;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;

@@ -15,15 +15,16 @@ use consign::reload::{Changes, ReloadTrigger, reload};
 use consign::service::assembly::{Ended, RelaySpec, ServiceSpec};
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::Wakeup;
-use consign_config::internal::{
-    Sharing, check_relayed, describe_relay, open_relayed, unchanged_outboxes, with_outboxes_of,
-};
+use consign_config::internal::{Sharing, unchanged_outboxes};
+use consign_config::parts::service::describe_relay;
+use consign_config::parts::store::connect::with_outboxes_of;
+use consign_config::parts::store::relayed::{check_relayed, open_relayed};
 use consign_config::parts::{Broker, Store, running};
 use consign_config::{Config, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_dashboard::Dashboard;
 use consign_dashboard::internal as monitoring;
-use consign_operations::internal::record_baselines;
+use consign_operations::reconcile::continuous::baseline::record_baselines;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 

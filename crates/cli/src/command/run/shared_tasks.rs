@@ -15,12 +15,14 @@ use consign::retention::RetentionPeriods;
 use consign::service::StartError;
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::{self, Wakeup};
-use consign_config::internal::{Sharing, login_key, outboxes_by_database};
+use consign_config::internal::Sharing;
 use consign_config::parts::Store;
+use consign_config::parts::store::outboxes_by_database;
+use consign_config::parts::store::servers::login_key;
 use consign_config::{Config, OutboxConfig};
 use consign_dashboard::{Dashboard, sampler};
 use consign_store::Database;
-use consign_store::internal::{WatchedTable, watch_idle_tables};
+use consign_store::outbox::relay::idle::{WatchedTable, watch_idle_tables};
 use tokio::task::JoinSet;
 
 use super::ProcessRole;

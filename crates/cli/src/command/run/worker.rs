@@ -8,8 +8,11 @@ use consign::opening::is_unavailable;
 use consign_config::Config;
 use consign_config::parts::Store;
 use consign_core::ports::StoreError;
-use consign_operations::internal::{OutboxUser, RelayedTable, describe_targets, reserve_outbox, sole_inbox};
-use consign_store::internal::{is_missing, probe_markers};
+use consign_operations::relayed_tables::{
+    OutboxUser, RelayedTable, describe_targets, reserve_outbox, sole_inbox,
+};
+use consign_store::driver::failure::is_missing;
+use consign_store::inbox::probe_markers;
 
 use crate::command::usage::{Usage, usage};
 

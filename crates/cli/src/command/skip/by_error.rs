@@ -7,11 +7,12 @@
 use anyhow::Context;
 use consign_config::Config;
 use consign_core::finding::counted;
-use consign_core::internal::shell_option;
-use consign_operations::internal::{PushSelector, with_config_flag};
+use consign_core::printed::shell_option;
+use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::{self, Exit};
+use consign_operations::waiting_pushes::PushSelector;
 use consign_store::Inbox;
-use consign_store::internal::{ErrorFilter, Matches, Skipped};
+use consign_store::inbox::skip::{ErrorFilter, Matches, Skipped};
 use consign_store::record::Audit;
 use serde_json::json;
 

@@ -8,7 +8,7 @@ use consign_config::Config;
 use consign_config::parts::Store;
 use consign_core::relay::{DeadHead, Order};
 use consign_operations::dead::LetterId;
-use consign_operations::internal::{PushSelector, WaitingPushes, push_outboxes};
+use consign_operations::waiting_pushes::{PushSelector, WaitingPushes, push_outboxes};
 use consign_store::record::Audit;
 
 use super::{Arguments, PASS_INTERVAL, PASSES_MAX};

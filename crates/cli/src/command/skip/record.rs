@@ -7,8 +7,8 @@ use anyhow::{Context, bail, ensure};
 use consign_broker::kafka::{Admin, PartitionLag};
 use consign_config::{Config, ConsumerConfig, parts, unhandled_name};
 use consign_core::delivery::Message;
-use consign_core::internal::shell_option;
 use consign_core::ports::{DeadDelivery, InboxStore};
+use consign_core::printed::shell_option;
 use consign_operations::output::{self, Decisions, Exit, Form};
 
 use super::Arguments;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use consign_config::internal::open_store_for_outboxes;
+use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_config::{Config, ConnectionUrl, Database};
 use consign_core::declared::Syntax;
 use consign_operations::output::{self, Exit, printable};

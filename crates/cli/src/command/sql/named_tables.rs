@@ -5,7 +5,7 @@
 //! expressions. It checks each name against the database.
 
 use consign_core::declared::Syntax;
-use consign_core::internal::sql_tokens;
+use consign_core::statement::scan::sql_tokens;
 
 use super::needs::Privilege::{self, Delete, Insert, Select, Update};
 

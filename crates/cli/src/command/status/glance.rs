@@ -4,12 +4,14 @@ use std::io::stdout;
 
 use consign_config::Config;
 use consign_core::finding::Severity;
-use consign_operations::internal::{
-    HealthVerdict, OutboxesStatus, PROBLEMS_SHOWN, ProblemGroup, RuntimeProblem, ServiceStatus, Status,
-    Subject, VerificationProblemKind, VerificationReport, group_by_cause, with_config_flag,
-    with_user_command, wrap,
-};
+use consign_operations::output::config_flag::{with_config_flag, with_user_command};
+use consign_operations::output::wrap::wrap;
 use consign_operations::output::{self, Style, Table, printable, shortened};
+use consign_operations::problems::causes::{ProblemGroup, group_by_cause};
+use consign_operations::problems::{HealthVerdict, PROBLEMS_SHOWN, RuntimeProblem, Subject};
+use consign_operations::reconcile::continuous::problem::VerificationProblemKind;
+use consign_operations::reconcile::continuous::report::VerificationReport;
+use consign_operations::status::{OutboxesStatus, ServiceStatus, Status};
 use consign_store::diagnostic::counted;
 
 const LINE_MAX: usize = 100;

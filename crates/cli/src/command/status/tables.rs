@@ -2,10 +2,10 @@
 //! column names here select its keys. So the headings equal the keys of `--json`, and a name that is no key gives a
 //! column of dashes.
 
-use consign_operations::internal::{
-    OutboxesStatus, ServiceStatus, Status, VerificationReport, with_config_flag,
-};
+use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::{self, Style, Table};
+use consign_operations::reconcile::continuous::report::VerificationReport;
+use consign_operations::status::{OutboxesStatus, ServiceStatus, Status};
 use serde_json::{Value, json};
 
 /// Prints the tables, and then the notes.

@@ -34,7 +34,7 @@ fn name_server() -> String {
 }
 
 fn admin() -> Admin {
-    consign_rocketmq::internal::for_lookups(Admin::new(AdminOptions::new(&name_server()).unwrap()))
+    Admin::new(AdminOptions::new(&name_server()).unwrap()).for_lookups()
 }
 
 fn check_cluster(deployment: &Deployment, text: &str) -> Checked {

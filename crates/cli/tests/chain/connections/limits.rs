@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_store::internal::{LoginKey, Servers};
+use consign_store::driver::server_pool::{LoginKey, Servers};
 use consign_testkit::waiting::{poll, within};
 
 use super::renewal::open;

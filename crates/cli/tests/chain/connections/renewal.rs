@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use consign_core::ports::Parking;
-use consign_socket::internal::addresses::AGE_MAX;
+use consign_socket::addresses::AGE_MAX;
 use consign_store::mapping::MarkerMapping;
 use consign_store::{Inbox, mysql, postgres};
 use consign_testkit::waiting::{wait_until, within};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use consign_failpoint::internal::READ_FAILED;
+use consign_failpoint::read_fault::READ_FAILED;
 use serde_json::Value;
 
 use super::pushes::Handler;

@@ -1,6 +1,6 @@
 //! Printed times and commands can be pasted back.
 
-use consign_core::internal::{shell_operand, shell_option};
+use consign_core::printed::{shell_operand, shell_option};
 use consign_testkit::process::isolated;
 
 use crate::harness::command::{run_command, run_json, run_without_config};

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use consign_rocketmq::admin::{Admin, AdminOptions};
-use consign_rocketmq::internal::{EncodedMessage, Link, Queue};
+use consign_rocketmq::classic::link::Link;
+use consign_rocketmq::classic::send::{EncodedMessage, Queue};
 use consign_rocketmq::{Message, TopicKind};
 use serde_json::json;
 use tokio::time::Instant;

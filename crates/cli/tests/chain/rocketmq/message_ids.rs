@@ -1,6 +1,6 @@
 //! `message_ids = "rocketmq"`: consumers, `trace` and `reconcile` know an event under both of its ids.
 
-use consign_broker::internal::derive_message_id;
+use consign_broker::rocketmq::message_id::derive_message_id;
 
 use super::{DEADLINE, event};
 use crate::harness::command::{run_command, set_up};

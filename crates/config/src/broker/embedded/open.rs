@@ -7,7 +7,8 @@
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_broker::embedded;
-use consign_broker::internal::{WireMessage, preview_embedded};
+use consign_broker::embedded::destination::preview as preview_embedded;
+use consign_broker::envelope::WireMessage;
 use consign_core::event::Event;
 use consign_core::finding::{Finding, Severity};
 use consign_store::sqlite::place;

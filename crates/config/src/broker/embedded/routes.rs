@@ -1,7 +1,7 @@
 //! Compares routes with the bindings of an embedded queue. A binding is exact or a prefix, so the start of a key can
 //! prove a miss although its rest depends on the event.
 
-use consign_broker::internal::read_embedded_bindings;
+use consign_broker::embedded::search::read_bindings as read_embedded_bindings;
 use consign_core::finding::Finding;
 use consign_core::route::Rule;
 

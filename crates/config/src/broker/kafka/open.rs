@@ -4,17 +4,19 @@
 //! On Kafka, a route key is a topic, and a "queue" is a consumer group.
 
 use consign::adapters::AnyBroker;
-use consign_broker::admin::{BrokerAdmin, Inspector};
-use consign_broker::internal::{
-    LoginAnswer, WireMessage, last_records, preview_kafka, topic_size_limits, try_kafka_login,
-};
+use consign_broker::admin::{BrokerAdmin, Inspector, LoginAnswer};
+use consign_broker::envelope::WireMessage;
+use consign_broker::kafka::admin::try_login as try_kafka_login;
+use consign_broker::kafka::destination::record::preview as preview_kafka;
+use consign_broker::kafka::inspect::last_records;
+use consign_broker::kafka::topology::topic_size_limits;
 use consign_broker::kafka::{Admin, Administration, DestinationOptions, Group, Topic, Topology};
 use consign_core::delivery::Message;
 use consign_core::event::Event;
 use consign_core::finding::{Finding, Severity};
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 use consign_store::SourceTable;
 use consign_store::introspection::Column;
 

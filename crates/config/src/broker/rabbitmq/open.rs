@@ -4,12 +4,13 @@
 //! A route key is the routing key for the destination's exchange. Without an exchange, it is the name of a queue.
 
 use consign::adapters::AnyBroker;
-use consign_broker::admin::{BrokerAdmin, Inspector};
+use consign_broker::admin::{BrokerAdmin, Inspector, LoginAnswer, QueueRefusal};
 use consign_broker::custom::CustomBroker;
-use consign_broker::internal::{
-    LoginAnswer, QueueRefusal, ResendFailure, WireMessage, preview_rabbitmq, resend_to_rabbitmq,
-    single_active_connector, try_rabbitmq_login,
-};
+use consign_broker::envelope::WireMessage;
+use consign_broker::rabbitmq::administration::try_login as try_rabbitmq_login;
+use consign_broker::rabbitmq::publisher::preview as preview_rabbitmq;
+use consign_broker::rabbitmq::resend::{ResendFailure, resend as resend_to_rabbitmq};
+use consign_broker::rabbitmq::single_active::single_active_connector;
 use consign_broker::rabbitmq::{
     Administration, ConnectOptions, DestinationOptions, Queue, QueueKind, Topology,
 };

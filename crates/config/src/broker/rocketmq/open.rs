@@ -10,13 +10,16 @@
 use std::time::Duration;
 
 use consign::adapters::AnyBroker;
-use consign_broker::admin::{BrokerAdmin, Inspector};
+use consign_broker::admin::{BrokerAdmin, Inspector, LoginAnswer};
 use consign_broker::custom::CustomBroker;
-use consign_broker::internal::{
-    ClassicConnector, DeadTopicCounter, DerivedIdsConnector, KeyMoves, KeyPlacement, LoginAnswer, MessageIds,
-    PublishPath, WireMessage, preview_classic, preview_rocketmq, try_classic_login, try_proxy_login,
-    with_external_groups, with_publish_path,
-};
+use consign_broker::envelope::WireMessage;
+use consign_broker::rocketmq::administration::{PublishPath, with_external_groups, with_publish_path};
+use consign_broker::rocketmq::dead_topic::DeadTopicCounter;
+use consign_broker::rocketmq::derived_ids::DerivedIdsConnector;
+use consign_broker::rocketmq::destination::classic::{ClassicConnector, KeyMoves, KeyPlacement};
+use consign_broker::rocketmq::destination::{preview as preview_rocketmq, preview_classic};
+use consign_broker::rocketmq::login::{try_classic_login, try_proxy_login};
+use consign_broker::rocketmq::message_id::MessageIds;
 use consign_broker::rocketmq::{
     Administration, DestinationOptions, Filter, MessageType, Topic, TopicKind, Topology,
 };

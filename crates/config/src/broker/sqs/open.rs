@@ -4,10 +4,12 @@
 //! A route key is the name of a queue on SQS, and of a topic on SNS. Consumers read SQS queues in both cases.
 
 use consign::adapters::AnyBroker;
-use consign_broker::admin::{BrokerAdmin, Inspector};
+use consign_broker::admin::{BrokerAdmin, Inspector, LoginAnswer};
+use consign_broker::aws::administration::try_login as try_aws_login;
+use consign_broker::aws::destination::preview as preview_aws;
 use consign_broker::aws::{self, Administration, Service, check_name, is_fifo};
 use consign_broker::custom::CustomBroker;
-use consign_broker::internal::{LoginAnswer, WireMessage, preview_aws, try_aws_login};
+use consign_broker::envelope::WireMessage;
 use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;

@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use anyhow::Context;
-use consign_socket::internal::lookup;
+use consign_socket::lookup;
 use consign_socket::password::Password;
-use consign_store::internal::Servers;
+use consign_store::driver::server_pool::Servers;
 use consign_store::retention::Keeping;
 use consign_store::{Outbox, mysql, postgres, sqlite};
 
@@ -119,7 +119,9 @@ async fn open_within_bound(
 ) -> anyhow::Result<consign_store::Database> {
     let opened = match (open(database, store, Reach::Nothing).await, database) {
         // As with a server that is down, only the work on this outbox fails.
-        (Err(_), Database::Sqlite { path }) => sqlite::internal::unconnected(path).into(),
+        (Err(_), Database::Sqlite { path }) => {
+            sqlite::Database::unconnected(path.clone(), &sqlite::Options::default()).into()
+        }
         (opened, _) => opened?,
     };
     Ok(login_key(database).map_or_else(|| opened.clone(), |key| servers.share(&opened, &key)))

@@ -49,7 +49,9 @@ impl Store {
             findings.extend(inbox.findings().await?);
             for consumer in config.own_consumers() {
                 findings.extend(inbox.all_statement_findings(&consumer.consumer).await?);
-                findings.extend(consign_store::internal::content_findings(&inbox, &consumer.consumer).await?);
+                findings.extend(
+                    consign_store::inbox::content::content_findings(&inbox, &consumer.consumer).await?,
+                );
             }
         }
         findings.extend(self.grant_findings(config).await?);
@@ -79,15 +81,23 @@ impl Store {
             findings.extend(store.append_only_findings(table).await?);
             // The rows cannot be read while the config does not fit the table.
             if findings.iter().all(|finding| finding.code != "append-only-table") {
-                findings
-                    .extend(consign_store::internal::contradiction_findings(store.database(), table).await?);
-                findings.extend(consign_store::internal::sequence_finding(store.database(), table).await?);
+                findings.extend(
+                    consign_store::operators::source::contradictions::contradiction_findings(
+                        store.database(),
+                        table,
+                    )
+                    .await?,
+                );
+                findings.extend(
+                    consign_store::operators::source::sequence::sequence_finding(store.database(), table)
+                        .await?,
+                );
             }
             if config.destinations.values().any(|destination| destination.imitates_debezium()) {
                 findings.extend(debezium::findings(config, store.database(), table).await?);
             }
         } else if config.has_leader(outbox) {
-            findings.extend(consign_store::internal::exclusive_order_finding(&store).await?);
+            findings.extend(consign_store::outbox::order_index::exclusive_order_finding(&store).await?);
         }
 
         if let Ok(Some(owner)) = store.owner().await {

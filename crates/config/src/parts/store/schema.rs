@@ -7,8 +7,8 @@ use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
 use anyhow::Context;
-use consign_store::internal::with_exact_payload;
 use consign_store::mapping::{ComparisonColumn, Identifier};
+use consign_store::schema::with_exact_payload;
 use consign_store::{Migration, Rebuilds, Schema};
 use futures_util::{StreamExt, stream};
 

@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use consign_core::finding::Finding;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{LoginKey, ServerIdentity};
+use consign_store::driver::identity::ServerIdentity;
+use consign_store::driver::server_pool::LoginKey;
 
 use super::Store;
 use crate::{Config, Database, OutboxConfig};

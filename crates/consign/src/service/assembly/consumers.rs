@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::internal::PARKED_MAX;
+use consign_core::consumer::pacing::PARKED_MAX;
 use consign_store::{Backend, Database, Inbox, Transaction};
 use futures_util::FutureExt;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use consign_broker::internal::is_rocketmq_outage;
+use consign_broker::rocketmq::administration::is_outage as is_rocketmq_outage;
 use consign_broker::rocketmq::{
     Admin, AdminOptions, DestinationOptions, Filter, MessageType, Options, SourceOptions, Subscription,
     Topic, TopicKind, Topology,

@@ -14,9 +14,8 @@
 use std::time::Duration;
 
 use crate::failure::FailureReason;
-use crate::internal::NO_SUBSCRIBER;
 use crate::lease::PublishId;
-use crate::outcome::{Outcome, Proof, UnknownReason};
+use crate::outcome::{NO_SUBSCRIBER, Outcome, Proof, UnknownReason};
 use crate::ports::PublishMode;
 use crate::relay::cooperation::route_circuits::route_scope;
 use crate::relay::destination::InFlight;

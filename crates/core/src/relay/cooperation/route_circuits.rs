@@ -61,7 +61,7 @@ fn may_seem_open(failure: &SystemicFailure) -> bool {
 
 /// Returns a route's name for the table of systemic failures and for the log.
 pub(crate) fn route_scope(destination: &DestinationName, event_type: &str, key: &str) -> String {
-    scope(&format!("{destination} {event_type} {}", key.replace(' ', crate::internal::SPACE_IN_ROUTE_KEY)))
+    scope(&format!("{destination} {event_type} {}", key.replace(' ', crate::systemic::SPACE_IN_ROUTE_KEY)))
 }
 
 impl RouteCircuits {

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::{Event, EventId};
-use consign_core::internal::source::{
-    Action, Answer, Cursor, Page, Read, Row, RowKey, Sequence, SourceLeader, Step, StoredState, Table,
-    Written,
-};
-use consign_core::internal::{allow_waking, finish_recall, poll_recall};
 use consign_core::lease::ClaimRequest;
 use consign_core::outcome::{Outcome, answer_reason};
 use consign_core::ports::{Claimed, Readiness, StoreError};
+use consign_core::relay::failures::recall::{allow_waking, finish_recall, poll_recall};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits, RouteTable};
 use consign_core::settle::{SettleBatch, Settled, Swept, Transition};
+use consign_core::source::{
+    Action, Answer, Cursor, Page, Read, Row, RowKey, Sequence, SourceLeader, Step, StoredState, Table,
+    Written,
+};
 
 use super::traffic::{State, Traffic};
 use super::{Process, Rule};

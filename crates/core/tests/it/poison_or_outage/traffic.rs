@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::internal::Recall;
+use consign_core::relay::failures::recall::Recall;
 use consign_core::time::Monotonic;
 
 use super::{AllFailing, Blamed, Delivery, Healthy, Late, Nothing, Prompt, Scenario, SomeFailing};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_core::internal::{POSTPONEMENT_MAX, limit_push_attempts};
 use consign_core::outcome::{Outcome, answer_reason};
+use consign_core::relay::failures::recall::POSTPONEMENT_MAX;
 
 use super::system::{SLOW_TYPE, System, app, routes, unavailable};
 use crate::harness::{confirmed, millis, refused, seconds, timed_out};
@@ -123,7 +123,7 @@ fn a_fast_type_does_not_pass_the_untried_events_of_a_slow_type_in_its_aggregate(
 fn an_explicit_limit_on_attempts_also_applies_to_a_type_that_never_succeeds() {
     let mut system = System::new(&["Mail"]);
     let mut limited = routes();
-    limit_push_attempts(&mut limited, "app", app());
+    limited.limit_push_attempts("app", app());
     system.relays.clear();
     system.start_relay(limited);
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::internal::{is_call_timeout, is_locked_marker, is_slow_handler};
+use consign_core::failure::FailureReason;
 use consign_core::relay::{Command, Input};
 use consign_core::route::Limits;
 
@@ -109,9 +109,17 @@ fn a_late_success_is_recorded_at_once_and_only_a_longer_wait_is_a_problem() {
     system.insert("Mail", 1);
 
     system.run(seconds(20));
-    assert!(is_slow_handler(&system.rows[0].last_error), "{}", system.rows[0].last_error);
+    assert!(
+        FailureReason::parse(&system.rows[0].last_error).is_slow_handler(),
+        "{}",
+        system.rows[0].last_error
+    );
     system.run(seconds(20));
-    assert!(is_locked_marker(&system.rows[0].last_error), "{}", system.rows[0].last_error);
+    assert!(
+        FailureReason::parse(&system.rows[0].last_error).is_locked_marker(),
+        "{}",
+        system.rows[0].last_error
+    );
     system.run(seconds(11));
 
     assert_eq!((system.pending.len(), system.relays[0].totals().sent, system.called.len()), (0, 1, 1));
@@ -125,7 +133,7 @@ fn rows_behind_a_burst_of_timeouts_name_that_cause() {
     system.run(seconds(18));
 
     let errors: Vec<&str> = system.rows.iter().map(|row| row.last_error.as_str()).collect();
-    assert!(errors.iter().any(|error| is_call_timeout(error)), "{errors:?}");
+    assert!(errors.iter().any(|error| FailureReason::parse(error).is_call_timeout()), "{errors:?}");
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use consign_core::internal::limit_push_attempts;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 use consign_core::route::Limits;
@@ -43,7 +42,7 @@ fn with_handler(mut handler: impl FnMut(Monotonic, &Publish) -> (Duration, Outco
 fn with_attempts_max(attempts_max: u32, relays: usize, failure: Outcome) -> System {
     let mut system = System { failure, ..System::new(&["Mail"]) };
     let mut limited = routes();
-    limit_push_attempts(&mut limited, "app", app());
+    limited.limit_push_attempts("app", app());
     system.retry.attempts_max = attempts_max;
     system.retry.jitter = 0.5;
     system.relays.clear();

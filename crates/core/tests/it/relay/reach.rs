@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use consign_core::internal::yield_to_wider_reach;
+use consign_core::relay::cooperation::reach::yield_to_wider_reach;
 use consign_core::relay::{Input, RelaySettings};
 use consign_core::route::{DestinationName, Limits};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};

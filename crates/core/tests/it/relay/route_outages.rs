@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_core::internal::allow_waking;
 use consign_core::relay::Input;
+use consign_core::relay::failures::recall::allow_waking;
 use consign_core::retry::RetryPolicy;
 use consign_core::route::RouteTable;
 use consign_core::systemic::SystemicFailure;

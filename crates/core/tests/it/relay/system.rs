@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_core::internal::{allow_waking, finish_recall, free_slot, keep_slot, poll_recall};
 use consign_core::lease::{Publish, PublishId};
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::{Claimed, Readiness, StoreError};
+use consign_core::relay::failures::recall::{allow_waking, finish_recall, poll_recall};
+use consign_core::relay::http::kept::{free_slot, keep_slot};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits, RouteTable};

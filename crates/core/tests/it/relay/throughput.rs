@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_core::internal::{finish_recall, poll_recall};
+use consign_core::relay::failures::recall::{finish_recall, poll_recall};
 use consign_core::relay::{Input, RelaySettings};
 use consign_core::route::{DestinationName, Limits};
 use consign_core::settle::{Settled, Transition};

@@ -1,16 +1,14 @@
 //! The order of a leader's rows while the database, a destination, a partition or a route fails.
 
-use consign_core::internal::sequence::{Fetched, InSequence};
-use consign_core::internal::source::{
-    Answer, Handover, LISTED_MAX, Sequence, SourceLeader, Step, StoredState, Table,
-};
-use consign_core::internal::withdraw_if_behind;
+use consign_core::leader::sequence::{Fetched, InSequence};
 use consign_core::leader::{Held, Leader};
 use consign_core::outcome::{Outcome, partition_reason};
 use consign_core::ports::Claimed;
+use consign_core::relay::broker::returns::withdraw_if_behind;
 use consign_core::relay::{Input, Order, RelaySettings};
 use consign_core::retry::{RetryPolicy, UnroutablePolicy};
 use consign_core::settle::Settled;
+use consign_core::source::{Answer, Handover, LISTED_MAX, Sequence, SourceLeader, Step, StoredState, Table};
 
 use super::{LEASE_TOKEN, Source};
 use crate::harness::{Harness, confirmed, row, seconds, timed_out, unroutable};

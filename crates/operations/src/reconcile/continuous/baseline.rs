@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{anyhow, ensure};
 use consign_config::Config;
 use consign_config::parts::Store;
-use consign_core::internal::verification::{Baseline, Range};
+use consign_core::verification::{Baseline, Range};
 use consign_store::Database;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, sleep, timeout};

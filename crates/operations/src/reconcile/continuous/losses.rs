@@ -10,8 +10,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use consign_core::internal::verification::Loss;
 use consign_core::ports::StoreError;
+use consign_core::verification::Loss;
 use consign_store::Database;
 use consign_store::record::Audit;
 use tokio::time::Instant;

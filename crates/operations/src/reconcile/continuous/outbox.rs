@@ -11,12 +11,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use consign_core::event::Event;
-use consign_core::internal::AMQP_PROPERTY_PREFIX;
-use consign_core::internal::verification::{
+use consign_core::event::{AMQP_PROPERTY_PREFIX, Event};
+use consign_core::verification::{
     Declared, Observation, Page, Position, Range, RangeCount, Record, SentEvents,
 };
-use consign_store::internal::{SentIndex, SentRow};
+use consign_store::outbox::queries::sent_index::{SentIndex, SentRow};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 

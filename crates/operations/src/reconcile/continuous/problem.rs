@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use consign_core::internal::{printed_time, shell_option};
+use consign_core::printed::{printed_time, shell_option};
 
 use super::report::VerificationReport;
 

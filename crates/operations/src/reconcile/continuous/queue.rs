@@ -9,8 +9,8 @@ use std::fmt;
 use consign_broker::admin::{DepthCounter, GroupOffsets, Lookup};
 use consign_broker::embedded::Look;
 use consign_config::{Config, ConsumerConfig};
-use consign_core::internal::verification::{PartitionOffsets, Progress};
-use consign_socket::internal::lookup;
+use consign_core::verification::{PartitionOffsets, Progress};
+use consign_socket::lookup;
 
 use crate::external::separate_denial;
 use crate::pause::{self, Pausable};
@@ -35,7 +35,10 @@ pub enum QueueReadError {
 
 impl QueueReader {
     /// Like [`Self::read_queue`], for any recipient. A push handler has no queue: it has accepted every SENT push.
-    pub async fn read(&mut self, recipient: &Recipient) -> Result<Progress, QueueReadError> {
+    pub(in crate::reconcile) async fn read(
+        &mut self,
+        recipient: &Recipient,
+    ) -> Result<Progress, QueueReadError> {
         let Some(receiver) = recipient.receiver() else { return Ok(Progress::Accepted) };
         if is_paused(receiver).await {
             return Ok(Progress::Unknown);

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use consign_config::Config;
 use consign_config::internal::{keeps_records, verification_interval};
-use consign_core::internal::printed_time;
-use consign_core::internal::verification::Summary;
 use consign_core::ports::StoreError;
+use consign_core::printed::printed_time;
+use consign_core::verification::Summary;
 use consign_store::Database;
 use serde::{Serialize, Serializer};
 

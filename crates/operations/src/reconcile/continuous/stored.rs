@@ -10,10 +10,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_core::internal::verification::{Baseline, Verification};
 use consign_core::ports::StoreError;
+use consign_core::verification::{Baseline, Verification};
 use consign_store::Database;
-use consign_store::internal::{EntrySubject, VersionedEntry};
+use consign_store::operators::entry::{EntrySubject, VersionedEntry};
 use consign_store::record::Audit;
 use serde::{Deserialize, Serialize};
 

@@ -10,7 +10,8 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use consign_config::Config;
-use consign_config::internal::{has_tag_column, hash_bindings};
+use consign_config::internal::hash_bindings;
+use consign_config::outbox::source::has_tag_column;
 use consign_core::route::{Route, Rule};
 
 use super::{Recipient, RecipientRole};

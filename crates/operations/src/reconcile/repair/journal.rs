@@ -9,7 +9,7 @@ use std::collections::HashMap;
 
 use consign_config::parts::Store;
 use consign_core::ports::StoreError;
-use consign_store::internal::{audit_subject, note_all};
+use consign_store::operators::audit::{audit_subject, note_all};
 use consign_store::record::Audit;
 
 use super::LostGroup;

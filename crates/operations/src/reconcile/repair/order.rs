@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use consign_core::event::Event;
 use consign_store::criteria::Criteria;
-use consign_store::internal::read_sequences;
+use consign_store::outbox::maintenance::resend::read_sequences;
 use consign_store::walk::{OutboxRow, Position};
 use tokio::time::Instant;
 

@@ -10,16 +10,16 @@ use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
 use anyhow::{anyhow, ensure};
-use consign_broker::internal::ResendFailure;
+use consign_broker::rabbitmq::resend::ResendFailure;
 use consign_config::At;
 use consign_config::internal::{can_address_queue, resend_to_queue};
 use consign_config::parts::Store;
 use consign_core::event::{Event, EventId};
-use consign_core::internal::name_outbox_of_event;
 use consign_core::ports::StoreError;
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
-use consign_store::internal::{is_missing, read_as_published};
+use consign_store::driver::failure::is_missing;
+use consign_store::outbox::maintenance::resend::read_as_published;
 use consign_store::pause::Pausable;
 use consign_store::record::Audit;
 use tokio::time::{Instant, sleep};
@@ -243,7 +243,7 @@ impl Resender<'_> {
         for mut event in events {
             if let Some((route, receiver)) = self.direct_route(group, &event).zip(group.to.receiver()) {
                 if let Some(name) = outbox_header(config, outbox) {
-                    name_outbox_of_event(&mut event, name);
+                    event.name_outbox(name);
                 }
                 event.mark_repeat();
                 direct

@@ -16,8 +16,8 @@ use std::fmt;
 use consign_config::internal::can_address_queue;
 use consign_config::parts::Store;
 use consign_core::event::Event;
-use consign_core::internal::shell_option;
-use consign_store::internal::read_sequences;
+use consign_core::printed::shell_option;
+use consign_store::outbox::maintenance::resend::read_sequences;
 use consign_store::walk::{Position, WalkedEvent};
 use tokio::time::Instant;
 

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use consign_socket::internal::addresses::AGE_MAX;
+use consign_socket::addresses::AGE_MAX;
 use futures_util::FutureExt;
 use futures_util::future::join;
 use tokio::time::{Instant, sleep, timeout};

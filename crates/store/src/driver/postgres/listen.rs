@@ -6,7 +6,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use consign_socket::internal::addresses::AGE_MAX;
+use consign_socket::addresses::AGE_MAX;
 use sqlx::postgres::{PgListener, PgPool, PgPoolOptions};
 use tokio::time::{Instant, sleep, timeout};
 

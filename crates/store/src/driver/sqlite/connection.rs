@@ -111,7 +111,7 @@ impl Database {
     }
 
     /// Returns a database that opens its file on first use, and reports any error only then.
-    pub(crate) fn unconnected(path: PathBuf, options: &Options) -> Self {
+    pub fn unconnected(path: PathBuf, options: &Options) -> Self {
         let connect = SqliteConnectOptions::new()
             .filename(&path)
             .create_if_missing(options.creation == Creation::IfMissing)

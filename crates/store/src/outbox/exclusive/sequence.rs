@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Instant;
 
-use consign_core::internal::sequence::{Fetched, InSequence, Page, PageDecision, Plan, Read};
+use consign_core::leader::sequence::{Fetched, InSequence, Page, PageDecision, Plan, Read};
 use consign_core::leader::{FetchMode, Held};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};

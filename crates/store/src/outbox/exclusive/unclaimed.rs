@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::internal::sequence::InSequence;
+use consign_core::leader::sequence::InSequence;
 use consign_core::ports::StoreError;
 
 use super::LeaderTable;

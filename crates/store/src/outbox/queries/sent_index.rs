@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use consign_core::event::Event;
-use consign_core::internal::verification::{Page, Position, Range, RangeCount};
 use consign_core::ports::StoreError;
+use consign_core::verification::{Page, Position, Range, RangeCount};
 use futures_util::FutureExt;
 
 use crate::Intake;

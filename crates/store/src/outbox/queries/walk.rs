@@ -8,8 +8,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_core::due::set_due_time;
 use consign_core::event::{Aggregate, Event, EventId, NewEvent};
-use consign_core::internal::set_due_time;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use sha2::{Digest, Sha256};

@@ -16,8 +16,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use consign_core::internal::sequence::InSequence;
 use consign_core::leader::Leader;
+use consign_core::leader::sequence::InSequence;
 use consign_core::ports::StoreError;
 use consign_core::time::Monotonic;
 use futures_util::FutureExt;

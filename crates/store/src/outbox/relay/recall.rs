@@ -8,8 +8,8 @@
 //! A recall finds its events by their `last_error`. After an outage, that text ends with a suffix, the *mark*. To
 //! *wake* an event is to make it due now.
 
-use consign_core::internal::{EventTypes, POSTPONEMENT_MAX, RecallKind};
 use consign_core::ports::StoreError;
+use consign_core::relay::failures::recall::{EventTypes, POSTPONEMENT_MAX, RecallKind};
 use consign_core::relay::{BEHIND, Order};
 use futures_util::FutureExt;
 

@@ -10,8 +10,8 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use consign_core::internal::source::{OrderKey, RetryState, RowKey, RowSearch, UnfinishedRetries};
 use consign_core::ports::StoreError;
+use consign_core::source::{OrderKey, RetryState, RowKey, RowSearch, UnfinishedRetries};
 use futures_util::FutureExt;
 
 use super::copies::on_retry_table;

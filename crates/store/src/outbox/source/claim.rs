@@ -9,9 +9,9 @@
 
 use std::ops::ControlFlow;
 
-use consign_core::internal::source::{Answer, Review, Step};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
+use consign_core::source::{Answer, Review, Step};
 use consign_failpoint as failpoint;
 
 use super::SourceOutbox;

@@ -8,10 +8,10 @@
 //! its failed events. A row is *kept* if the source table marks sent rows instead of deleting them. In this
 //! file, `layout` describes the source table and `retries` the retry table.
 
+use consign_core::due::DUE_HEADER;
 use consign_core::event::{Event, NewEvent};
-use consign_core::internal::DUE_HEADER;
-use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
+use consign_core::source::RowKey;
 use uuid::Uuid;
 
 use super::expression::UNEVALUATED;

@@ -14,9 +14,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use consign_core::event::EventId;
-use consign_core::internal::source::{CopyFacts, CopyOrigin, RowKey, RowState};
 use consign_core::lease::Claim;
 use consign_core::ports::StoreError;
+use consign_core::source::{CopyFacts, CopyOrigin, RowKey, RowState};
 use futures_util::FutureExt;
 
 use super::copies::{CHECKSUMS_ONLY, on_retry_table, row_keys};

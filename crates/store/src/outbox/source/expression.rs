@@ -8,8 +8,8 @@
 
 use std::collections::VecDeque;
 
-use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
+use consign_core::source::RowKey;
 
 use super::columns::unfit;
 use super::layout::Layout;

@@ -11,10 +11,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use consign_core::internal::source::{
-    ChangedCopy, CopyAttempts, CopyState, CopyUpdate, EntryUpdate, RowKey, RowMark,
-};
 use consign_core::ports::StoreError;
+use consign_core::source::{ChangedCopy, CopyAttempts, CopyState, CopyUpdate, EntryUpdate, RowKey, RowMark};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 

@@ -16,8 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::EventId;
-use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
+use consign_core::source::RowKey;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::{Event, REPEAT};
-use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
+use consign_core::source::RowKey;
 
 use super::expression::SqlExpression;
 use super::layout::Layout;

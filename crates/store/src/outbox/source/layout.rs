@@ -11,7 +11,7 @@
 //! | a *fragment* | `@is_pending` | `"status" = 'new'` |
 //! | a *flag* | `-- ? kept: …` | a line that only a table which keeps its sent rows gets |
 
-use consign_core::internal::source::{Sequence, Table};
+use consign_core::source::{Sequence, Table};
 
 use super::columns::{Columns, unfit};
 use super::expression;

@@ -7,9 +7,9 @@
 
 use std::collections::BTreeMap;
 
-use consign_core::internal::source::Sequence;
 use consign_core::ports::StoreError;
 use consign_core::relay::Order;
+use consign_core::source::Sequence;
 use futures_util::FutureExt;
 
 use super::layout::Layout;

@@ -10,7 +10,7 @@
 
 use std::collections::HashMap;
 
-use consign_core::internal::source::RowKey;
+use consign_core::source::RowKey;
 
 use super::expression::UNEVALUATED;
 use super::layout::Layout;

@@ -15,7 +15,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use consign_core::internal::source::{Cursor, MEDIUM_BYTES, Page, Read, RowKey};
+use consign_core::source::{Cursor, MEDIUM_BYTES, Page, Read, RowKey};
 
 use super::expression::UNEVALUATED;
 use super::key::bind_text;

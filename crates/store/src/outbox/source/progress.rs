@@ -7,8 +7,8 @@
 //! - whether there are *receipts*: lists of sent rows that are still to be deleted.
 //! - whether there are *skipped* rows, which could not be read or written and wait in `consign_passed_by`.
 
-use consign_core::internal::source::{Handover, Progress, StoredState};
 use consign_core::ports::StoreError;
+use consign_core::source::{Handover, Progress, StoredState};
 
 use super::writes::LeasedSource;
 use crate::sql;

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use consign_core::internal::source::{Page, Read};
 use consign_core::ports::StoreError;
+use consign_core::source::{Page, Read};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 

@@ -9,10 +9,11 @@
 use std::fmt;
 use std::time::Duration;
 
+use consign_core::due::set_due_time;
 use consign_core::event::{Event, REPEAT};
-use consign_core::internal::set_due_time;
-use consign_core::internal::source::{self, RowKey};
 use consign_core::json::Json;
+use consign_core::source;
+use consign_core::source::RowKey;
 use sha2::{Digest, Sha256};
 
 use super::expression::{SqlExpression, hash_expressions};

@@ -7,9 +7,9 @@
 
 use std::collections::HashMap;
 
-use consign_core::internal::source::RowKey;
-use consign_core::internal::verification::{Page, Position, Range};
 use consign_core::ports::StoreError;
+use consign_core::source::RowKey;
+use consign_core::verification::{Page, Position, Range};
 
 use super::columns::Columns;
 use super::key::bind_text;

@@ -17,8 +17,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use consign_core::finding::Finding;
-use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
+use consign_core::source::RowKey;
 use futures_util::FutureExt;
 
 use super::layout::{Layout, ReadOptions};

@@ -8,8 +8,8 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use consign_core::internal::source::{Cursor, OrderKey, RowKey};
 use consign_core::json::Json;
+use consign_core::source::{Cursor, OrderKey, RowKey};
 
 use super::fragments::CURSOR_PARTS;
 use super::key::{ID_PARTS, bind_text};

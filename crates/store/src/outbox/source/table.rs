@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_core::internal::{AMQP_PROPERTY_PREFIX, ROCKETMQ_PROPERTY_PREFIX};
+use consign_core::event::{AMQP_PROPERTY_PREFIX, ROCKETMQ_PROPERTY_PREFIX};
 
 use super::expression::SqlExpression;
 use crate::table::ids::IdSettings;

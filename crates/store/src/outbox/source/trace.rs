@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use consign_core::event::Event;
-use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
+use consign_core::source::RowKey;
 
 use super::state::Intake;
 use crate::operators::trace::TracedEvent;

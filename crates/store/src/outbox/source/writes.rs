@@ -14,8 +14,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use consign_core::internal::source::{Action, RowKey, Transfer, Write, Written};
 use consign_core::ports::StoreError;
+use consign_core::source::{Action, RowKey, Transfer, Write, Written};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_core::finding::{Finding, Severity};
 use consign_core::ports::{InboxStore, InboxTransaction, OutboxStore, ParkDelivery, Parking, StoreError};
-use consign_store::internal::is_read_only;
+use consign_store::driver::identity::is_read_only;
 use consign_store::mysql::{Database, PayloadColumn};
 use sqlx::{AssertSqlSafe, raw_sql};
 

@@ -8,7 +8,7 @@ use consign_core::ports::{DeadDelivery, InboxStore, ParkReason};
 use consign_core::route::RouteTable;
 use consign_store::Inbox;
 use consign_store::destination::DestinationFilter;
-use consign_store::internal::skip_events;
+use consign_store::outbox::maintenance::decide::skip_events;
 use consign_store::record::{DeadFilter, LIST_PAYLOAD_BYTES};
 
 use super::{ada, audits, message};

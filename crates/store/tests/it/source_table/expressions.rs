@@ -6,7 +6,7 @@ use consign_conformance::store::settlement::{retry, sent};
 use consign_core::event::EventId;
 use consign_core::relay::{DeadHead, Order};
 use consign_store::criteria::Criteria;
-use consign_store::internal::latest_events;
+use consign_store::outbox::source::latest::latest_events;
 use consign_store::walk::Position;
 use consign_store::{SourceOutbox, SourceTable, SqlExpression, WhenSent};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use consign_conformance::store::settlement::sent;
 use consign_core::relay::{DeadHead, Order};
 use consign_store::SourceOutbox;
-use consign_store::internal::find_scheduled_blockers;
+use consign_store::outbox::ordered::scheduled::find_scheduled_blockers;
 
 use super::{HOUR, assert_idle, insert, relay_of, site, states, table};
 use crate::append_only::{end_lease, names, send, settle, take};

@@ -1,10 +1,11 @@
 //! A table whose rows another program publishes too: the minimum age, and the warning about foreign marks.
 
 use consign_conformance::store::settlement::sent;
-use consign_core::internal::DUE_HEADER;
+use consign_core::due::DUE_HEADER;
 use consign_core::relay::{DeadHead, Order};
 use consign_core::settle::SettleBatch;
-use consign_store::internal::{count_due_rows, foreign_marks};
+use consign_store::outbox::source::foreign_marks;
+use consign_store::outbox::source::state::count_due_rows;
 use consign_store::{SourceTable, WhenSent};
 
 use super::{HOUR, assert_idle, insert, name, relay, relay_of, site, table, text};

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use consign_core::outcome::Outcome;
 use consign_core::ports::Readiness;
-use consign_rocketmq::internal::Queue;
+use consign_rocketmq::classic::send::Queue;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;

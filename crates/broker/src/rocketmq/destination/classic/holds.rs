@@ -85,7 +85,7 @@ mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};
 
     use consign_rocketmq::Message;
-    use consign_rocketmq::internal::EncodedMessage;
+    use consign_rocketmq::classic::send::EncodedMessage;
 
     use super::super::outcome::{postponed, timed_out};
     use super::*;

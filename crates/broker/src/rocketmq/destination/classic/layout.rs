@@ -6,7 +6,7 @@
 //! those that are down. `cluster.rs` updates the layout after each lookup of a route.
 
 use consign_core::finding::Finding;
-use consign_rocketmq::internal::{BrokerQueues, PublishRoute};
+use consign_rocketmq::classic::route::{BrokerQueues, PublishRoute};
 
 use super::{KeyMoves, KeyPlacement};
 

@@ -7,7 +7,8 @@
 
 use consign_core::failure::FailureReason;
 use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
-use consign_rocketmq::internal::{LinkError, Queue, SendResponse};
+use consign_rocketmq::classic::link::LinkError;
+use consign_rocketmq::classic::send::{Queue, SendResponse};
 
 use crate::rocketmq::StoredStatus;
 use crate::rocketmq::destination::outcome::{SendFault, refused};

@@ -11,7 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::outcome::{Outcome, UnknownReason};
-use consign_rocketmq::internal::{EncodedMessage, Link, LinkError, Queue, SendResponse};
+use consign_rocketmq::classic::link::{Link, LinkError};
+use consign_rocketmq::classic::send::{EncodedMessage, Queue, SendResponse};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use consign_broker::internal::{ClassicConnector, KeyMoves};
+use consign_broker::rocketmq::destination::classic::{ClassicConnector, KeyMoves};
 use consign_broker::rocketmq::{Admin, AdminOptions, Credentials, MessageType};
 use consign_core::event::Event;
 use consign_core::outcome::Outcome;

@@ -1,6 +1,7 @@
 //! The check of a destination's credentials.
 
-use consign_broker::internal::{LoginAnswer, try_classic_login};
+use consign_broker::admin::LoginAnswer;
+use consign_broker::rocketmq::login::try_classic_login;
 
 use super::admin_of;
 use super::peer::{NameServer, listen};

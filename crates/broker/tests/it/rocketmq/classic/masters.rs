@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_broker::internal::{KeyMoves, KeyPlacement};
+use consign_broker::rocketmq::destination::classic::{KeyMoves, KeyPlacement};
 use consign_core::event::Event;
 use consign_core::outcome::{Outcome, UnknownReason, partition_reason};
 

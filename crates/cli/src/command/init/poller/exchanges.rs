@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::ensure;
-use consign_core::internal::shell_word;
+use consign_core::printed::shell_word;
 use consign_store::introspection::ColumnKind;
 
 use super::objects::ReachedBroker;

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, bail, ensure};
 use consign_config::internal::rocketmq_lookup_admin;
-use consign_config::internal::{check_publish_paths, is_unreachable};
+use consign_config::topology::publish_path::{check_publish_paths, is_unreachable};
 use consign_config::{DestinationConfig, RocketMqConfig, topology};
 use consign_core::finding::{Finding, Severity};
 use toml::Table;

@@ -10,11 +10,12 @@
 use std::collections::BTreeSet;
 
 use consign_core::event::Event;
-use consign_core::internal::shell_word;
+use consign_core::printed::shell_word;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
-use consign_store::internal::{RowFilter, filtered_value_counts, row_filters};
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
+use consign_store::outbox::source::filter::{RowFilter, row_filters};
+use consign_store::outbox::source::survey::filtered_value_counts;
 use consign_store::{Database, SourceTable};
 
 use super::route::PollerRoute;

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 
 use consign_store::ValueCounts;
-use consign_store::internal::RowFilter;
 use consign_store::introspection::Column;
 use consign_store::mapping::Identifier;
+use consign_store::outbox::source::filter::RowFilter;
 
 use crate::command::init::existing::find_column;
 

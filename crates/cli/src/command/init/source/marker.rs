@@ -18,9 +18,10 @@
 use std::collections::BTreeMap;
 
 use consign_store::ColumnValue;
-use consign_store::internal::{RowFilter, is_boolean, is_version, truth};
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
+use consign_store::operators::source::spellings::{is_boolean, is_version, truth};
+use consign_store::outbox::source::filter::RowFilter;
 use toml::Value;
 
 use super::facts::{ALL_ROWS, Facts, GroupQuery, MANY_ROWS, Stop};

@@ -5,10 +5,12 @@
 //! *accepts* the column, or runs `init` again with the flags that [`correction`] suggests.
 
 use anyhow::{Context, bail};
-use consign_core::internal::shell_word;
 use consign_core::ports::StoreError;
-use consign_store::internal::{Contradiction, ContradictionKind as Kind, find_contradictions};
+use consign_core::printed::shell_word;
 use consign_store::mapping::Identifier;
+use consign_store::operators::source::contradictions::{
+    Contradiction, ContradictionKind as Kind, find_contradictions,
+};
 
 use super::marker::SentMarker;
 use crate::command::init::arguments::Arguments;

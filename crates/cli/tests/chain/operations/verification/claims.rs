@@ -28,7 +28,7 @@ async fn only_a_change_that_affects_the_consumer_drops_its_waiting_events(deploy
     until_idle(&deployment).await;
     pay(&deployment, 1..=3).await;
     let before = until(&deployment, |line| line["waiting"] == 2 && line["matched"] == 1).await;
-    assert_eq!(before["outboxes"], json!([consign_core::internal::DEFAULT_OUTBOX]));
+    assert_eq!(before["outboxes"], json!([consign_core::route::DEFAULT_OUTBOX]));
     drain(relay).await;
 
     let route = r#"route = [{ event_type = "Viewed", destination = "main", key = "seen" }, "#;

@@ -18,8 +18,8 @@
 use std::collections::BTreeMap;
 
 use consign_core::delivery::{Message, OFFSET_HEADER, PARTITION_HEADER};
-use consign_core::event::{Headers, PUBLICATION, REPEAT};
-use consign_core::internal::{DUE_HEADER, OUTBOX_HEADER, REPROCESSED_HEADER};
+use consign_core::due::DUE_HEADER;
+use consign_core::event::{Headers, OUTBOX_HEADER, PUBLICATION, REPEAT, REPROCESSED_HEADER};
 
 use super::{digest, joined_headers, truncated_name};
 

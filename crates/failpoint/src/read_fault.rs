@@ -1,5 +1,5 @@
-//! Fails one read of a database, to test how commands and pages report that. It is not part of the API, and has no
-//! effect without the feature `enabled`.
+//! Fails one read of a database, to test how commands and pages report that. It has no effect without the feature
+//! `enabled`.
 //!
 //! A *plan* such as `timeout@3` or `denied@3` fails the third read. `CONSIGN_READ_FAULT` gives the plan of a process,
 //! and [`with_read_fault`] that of one future. The process prints a line with [`READ_FAILED`] when the read fails.
