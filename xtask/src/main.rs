@@ -2,7 +2,7 @@
 //!
 //! - [`services`] runs real servers for the tests, from privately unpacked Debian packages.
 //! - [`test`] runs the tests that need servers, and linters such as [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
-//! - [`api`] lists the public surface, and [`docs`] builds the manual as a site.
+//! - [`api`] rewrites the lists of commands, keys and metrics, and [`docs`] builds the manual as a site.
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
 //! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium, a poller and River.
@@ -57,8 +57,8 @@ usage: cargo xtask <command>
 
   test [--full [--fresh]] [--strict] [--only STEP]... [--skip STEP]... [--jobs N] [--keep]
         run the checks; if they pass, run the tests that `cargo test` ignores on one server of each product
-        STEP: checks (which are fmt tidy deny clippy api) alerts lint test clients torture promises,
-              and with --full: docs features semver sim fuzz examples frameworks browser
+        STEP: checks (which are fmt tidy deny clippy) alerts lint test clients torture promises,
+              and with --full: docs features sim fuzz examples frameworks browser
         --full adds further servers, table layouts and sizes, and the tests of advice; it resumes, and so
                omits what has passed with --full on exactly these files, unless you add --fresh
         --jobs sets how many tests run at once (1-64, default 6); --keep leaves the servers running
@@ -146,9 +146,6 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match words.as_slice() {
-        _ if let Some(output) = std::env::var_os(api::rustdoc::OUTPUT) => {
-            api::rustdoc::stand_in(&words, output)
-        }
         ["api"] => api::write(),
         ["docs"] => docs::run(),
         ["services", rest @ ..] => services::run(rest),

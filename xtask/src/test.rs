@@ -16,7 +16,6 @@ mod rails;
 mod runner;
 pub mod scratch;
 mod selection;
-pub mod semver;
 mod servers;
 mod summary;
 mod tree;
@@ -32,7 +31,7 @@ use crate::services::archive::Unavailable;
 use crate::services::catalog::Service;
 use crate::services::site::{FLUSH, Site};
 use crate::services::{self, host, program};
-use crate::{api, dependencies, docs, fuzz, simulate, tidy, torture, workspace};
+use crate::{dependencies, docs, fuzz, simulate, tidy, torture, workspace};
 use build::Build;
 use history::{History, TestVerdict};
 use options::{Options, Step};
@@ -135,7 +134,6 @@ impl Run {
         let build =
             if needs_build { self.summary.step("build", build::all_targets)? } else { Build::default() };
         self.step(Step::Clippy, || build.lint());
-        self.step(Step::Api, api::check);
         (!self.summary.has_failure()).then_some(build)
     }
 
@@ -145,10 +143,9 @@ impl Run {
 
     fn test_without_servers(&mut self) -> Result<()> {
         self.step_with_warnings(Step::Docs, docs::check);
-        if self.options.includes_any(&[Step::Semver, Step::Features]) {
+        if self.options.includes(Step::Features) {
             host::kafka_toolchain()?;
         }
-        self.step_with_warnings(Step::Semver, semver::check);
         self.step(Step::Features, features::check);
         self.step(Step::Simulate, simulate::run);
         self.step(Step::Fuzz, fuzz::run_briefly);

@@ -8,13 +8,15 @@ use super::{output_folder, script};
 use crate::services::archive;
 use crate::services::catalog::Service;
 use crate::services::site::Site;
-use crate::test::semver::BASELINE;
 use crate::test::succeeds;
 use crate::workspace;
 
+/// The commit of the last release, from which the check upgrades.
+const LAST_RELEASE: &str = "f1d643ce6239c3827b2cf356852ec8c399b6e644";
+
 /// Fails if [`check`] could not run, so that the long build of the packages is not wasted.
 pub fn require_inputs() -> Result<()> {
-    succeeds(workspace::command("git").args(["cat-file", "-e", BASELINE]))
+    succeeds(workspace::command("git").args(["cat-file", "-e", LAST_RELEASE]))
         .context("this checkout lacks the last release; run `git fetch --unshallow`")?;
     succeeds(script("check-vm.sh").arg("--tools")).context("cannot run the VM on this machine")
 }
@@ -27,7 +29,7 @@ pub fn check(earlier: Option<&Path>, target: &Path) -> Result<()> {
     let servers = site.for_packages();
     let port = |service: Service| service.port(servers.port_base).to_string();
     let mut command = script("check-vm.sh");
-    command.arg(output_folder()).arg(target.join("vm")).arg(BASELINE).args(earlier);
+    command.arg(output_folder()).arg(target.join("vm")).arg(LAST_RELEASE).args(earlier);
     command.envs(servers.variables()).env("XTASK", workspace::runner());
     command.env("POSTGRES_PORT", port(Service::Postgres)).env("RABBITMQ_PORT", port(Service::Rabbitmq4));
     command.env("CONSIGN_DEBIAN_MIRROR", archive::mirror()?);

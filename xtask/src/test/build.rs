@@ -1,4 +1,4 @@
-//! The one build that all tests, the linter and the API lists share, and its settings.
+//! The one build that all tests and the linter share, and its settings.
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};

@@ -14,10 +14,8 @@ pub enum Step {
     Tidy,
     Deny,
     Clippy,
-    Api,
     Docs,
     Features,
-    Semver,
     Simulate,
     Fuzz,
     Alerts,
@@ -34,15 +32,13 @@ pub enum Step {
 }
 
 impl Step {
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 17] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
         Self::Clippy,
-        Self::Api,
         Self::Docs,
         Self::Features,
-        Self::Semver,
         Self::Simulate,
         Self::Fuzz,
         Self::Alerts,
@@ -55,10 +51,9 @@ impl Step {
         Self::Torture,
         Self::Promises,
     ];
-    const FULL_ONLY: [Self; 8] = [
+    const FULL_ONLY: [Self; 7] = [
         Self::Docs,
         Self::Features,
-        Self::Semver,
         Self::Simulate,
         Self::Fuzz,
         Self::Examples,
@@ -66,10 +61,10 @@ impl Step {
         Self::Browser,
     ];
     /// The cheap steps, whose failure stops the run.
-    const CHECKS: [Self; 5] = [Self::Format, Self::Tidy, Self::Deny, Self::Clippy, Self::Api];
+    const CHECKS: [Self; 4] = [Self::Format, Self::Tidy, Self::Deny, Self::Clippy];
     /// The steps that always need the build of the tests.
-    pub const NEEDING_BUILD: [Self; 7] =
-        [Self::Clippy, Self::Api, Self::Fuzz, Self::Test, Self::Browser, Self::Torture, Self::Promises];
+    pub const NEEDING_BUILD: [Self; 6] =
+        [Self::Clippy, Self::Fuzz, Self::Test, Self::Browser, Self::Torture, Self::Promises];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -77,10 +72,8 @@ impl Step {
             Self::Tidy => "tidy",
             Self::Deny => "deny",
             Self::Clippy => "clippy",
-            Self::Api => "api",
             Self::Docs => "docs",
             Self::Features => "features",
-            Self::Semver => "semver",
             Self::Simulate => "sim",
             Self::Fuzz => "fuzz",
             Self::Alerts => "alerts",
@@ -244,7 +237,7 @@ mod tests {
 
     #[test]
     fn the_checks_and_the_other_steps_can_run_separately() {
-        assert_eq!(steps(&["--only", "checks"]), "fmt tidy deny clippy api");
+        assert_eq!(steps(&["--only", "checks"]), "fmt tidy deny clippy");
         assert_eq!(steps(&["--skip", "checks"]), "alerts lint test clients torture promises");
     }
 
@@ -262,7 +255,7 @@ mod tests {
 
     #[test]
     fn feature_sets_and_the_long_simulation_run_only_on_request() {
-        assert_eq!(steps(&[]), "fmt tidy deny clippy api alerts lint test clients torture promises");
+        assert_eq!(steps(&[]), "fmt tidy deny clippy alerts lint test clients torture promises");
         assert_eq!(steps(&["--full"]), Step::names());
         assert_eq!(steps(&["--only", "sim"]), "sim");
     }

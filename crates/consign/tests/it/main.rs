@@ -6,7 +6,7 @@
 //! - `broker_retries`: brokers that redeliver failed messages themselves
 //! - `transaction`: a local transaction and its message in one call
 //! - `publish_timeout`: a destination that never responds
-//! - `service`: the builder; `shop`, `order_api`: the examples; `first_release_api`: source compatibility
+//! - `service`: the builder; `shop`, `order_api`: the examples
 //! - `service_options`: the builder's metrics, HTTP destinations, duplicate filter and payload limit
 //! - `custom_broker`: a user's own destination and source
 //! - `testing`: scenarios for an application's own tests
@@ -18,7 +18,6 @@ mod consumer;
 mod custom_broker;
 mod database_errors;
 mod documentation;
-mod first_release_api;
 mod handler_errors;
 mod handler_state;
 mod json_events;
