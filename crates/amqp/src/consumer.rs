@@ -143,11 +143,6 @@ impl Consumer {
         self.deliveries.close();
     }
 
-    /// An alias of [`cancel`](Self::cancel), kept for compatibility.
-    pub async fn cancel_holding(&mut self) -> Result<(), ChannelError> {
-        self.cancel().await
-    }
-
     /// Requeues all unsettled deliveries with a single `basic.nack`. Their handles must not be used
     /// afterwards.
     ///

@@ -57,7 +57,7 @@ pub use channel::{Channel, ExchangeDeclaration, QueueDeclaration, QueueStatus};
 pub use connection::{Connection, ServerInfo};
 pub use consumer::{ConsumeOptions, Consumer, Delivery, DeliveryHandle, DeliveryId, HandleLost};
 pub use error::{ChannelError, ChannelId, CloseReason, ClosedBy, ConnectError, ConsumerEnd};
-pub use options::{CONNECTION_TIMEOUT_MAX, ConnectOptions, TlsOptions, Uri, UriError};
+pub use options::{CONNECTION_TIMEOUT_MAX, ConnectOptions, TlsOptions, UriError};
 pub use properties::{Properties, UndecodableProperties};
 pub use publisher::{Publication, Publisher};
 pub use table::{FieldTable, FieldValue};

@@ -82,9 +82,6 @@ pub struct ConnectOptions {
     pub incarnation: Option<u64>,
 }
 
-/// An alias of [`ConnectOptions`] for code that needs only the address.
-pub type Uri = ConnectOptions;
-
 impl Default for ConnectOptions {
     fn default() -> Self {
         Self {

@@ -17,7 +17,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use consign::effects::Options;
-use consign::once::OnceSettings;
+use consign::idempotency::IdempotencySettings;
 use consign_core::finding::Finding;
 use consign_core::route::{DestinationName, RouteTable};
 
@@ -52,13 +52,11 @@ pub use broker::rabbitmq::RabbitMqConfig;
 pub use broker::rocketmq::{GroupConfig, RocketMqConfig};
 pub use broker::{At, BrokerConfig, DestinationConfig, NeededSetting, QueueInfo, Reach, Reads};
 pub use checker::Environment;
-pub use consumer::{ConsumerConfig, OnConflict, unhandled_name};
 pub use connection::database::Database;
 pub use connection::secret::Secret;
 pub use connection::server::Tls;
 pub use connection::tls::TlsFiles;
-#[doc(hidden)]
-pub use consumer::unhandled_name as strays;
+pub use consumer::{ConsumerConfig, OnConflict, unhandled_name};
 pub use outbox::OutboxConfig;
 pub use parsing::editor::json_schema;
 pub use parsing::problem::{ConfigError, Place, Problem};
@@ -114,7 +112,7 @@ pub struct Config {
     /// The Redis duplicate filter.
     pub filter: Option<FilterConfig>,
     /// The retention of idempotent API requests.
-    pub api: Option<OnceSettings>,
+    pub api: Option<IdempotencySettings>,
     /// How late a duplicate can arrive. Deduplication records must be kept at least this long.
     pub horizon: Horizon,
     /// The HTTP listener for metrics, health checks and the web UI.

@@ -7,18 +7,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::Context;
-use consign::adapters::{AnyBroker, AnyDestination, AnySource, Consuming, Reader, Start, consume};
+use consign::adapters::{AnyBroker, AnyDestination, Reader};
 use consign::clock::ProcessClock;
-use consign::pause::Pauses;
-use consign::shutdown::Shutdown;
 use consign_core::route::DestinationName;
-use consign_store::{Inbox, Outbox};
+use consign_store::Outbox;
 
 use crate::{At, Config, ConsumerConfig};
 
 mod filter;
 mod providers;
-mod released;
 pub mod running;
 pub mod service;
 pub mod store;
@@ -29,9 +26,6 @@ pub use crate::broker::rocketmq::connect as rocketmq;
 pub use crate::broker::{Counter, QueueDepth};
 pub use filter::AnyFilter;
 pub use providers::Providers;
-#[doc(hidden)]
-pub use released::{AnyQueueCounter, QueueNumbers};
-#[doc(hidden)]
 pub use service::{consumer_settings, relay_options};
 pub use store::{
     Reach, Store, inbox_to_look, missing_schema, of_half, open_store, open_store_to, open_to_look,
@@ -100,27 +94,6 @@ impl Broker {
     /// Returns the brokers by name.
     pub const fn destinations(&self) -> &BTreeMap<DestinationName, Arc<AnyDestination>> {
         &self.destinations
-    }
-
-    /// Opens the queue or group that `consumer` reads.
-    pub async fn source(&self, config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<AnySource> {
-        let reader = self.reader(config, consumer)?;
-        Ok(reader.open(reader.prefetch).await?)
-    }
-
-    /// Opens the queues of the consumers that consign runs. `starts` has one entry for each of
-    /// [`Config::own_consumers`], in the same order. See [`consume`].
-    pub async fn consume(
-        &self,
-        config: &Config,
-        starts: Vec<Start>,
-        (store, pauses): (&Inbox, &Pauses),
-        shutdown: &Shutdown,
-    ) -> anyhow::Result<Vec<Consuming>> {
-        let readers =
-            config.own_consumers().map(|it| self.reader(config, it)).collect::<anyhow::Result<Vec<_>>>()?;
-        let consumers = readers.into_iter().zip(starts).collect();
-        Ok(consume(consumers, (store, config.inbox.stray_patience), self.clock, pauses, shutdown).await?)
     }
 
     /// Describes the queue that `consumer` reads. Fails for an external consumer.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign::consumer::UnhandledPolicy;
-use consign::once::OnceSettings;
+use consign::idempotency::IdempotencySettings;
 use consign::partitions::{self, PARTITIONS};
 use consign::retention::ATTEMPTS_KEPT;
 use consign::transaction::service::ServiceSettings;
@@ -433,9 +433,9 @@ sections! {
 
     pub struct RawApi {
         /// How long responses are kept. A later retry gets status 410.
-        pub answer_hours: u64 = OnceSettings::default().answers_kept.as_secs() / 3600,
+        pub answer_hours: u64 = IdempotencySettings::default().answers_kept.as_secs() / 3600,
         /// How long idempotency keys are kept. A later retry runs again, unless the API uses dated keys.
-        pub token_days: u64 = OnceSettings::default().markers_kept.as_secs() / 86_400,
+        pub token_days: u64 = IdempotencySettings::default().markers_kept.as_secs() / 86_400,
     }
 
     pub struct RawRoute {

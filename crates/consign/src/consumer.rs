@@ -50,12 +50,6 @@ use process::ProcessContext;
 pub use progress::Progress;
 pub use shared::{SharedQueue, SharedSource, UnhandledPolicy};
 
-// Earlier names, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::DuplicateFilter as RepeatFilter;
-#[doc(hidden)]
-pub use self::UnhandledPolicy as Strays;
-
 /// While retries are paced, at most this many are in progress, so that a new message waits behind few of them.
 const PACED_RETRIES: usize = 10;
 

@@ -11,10 +11,6 @@ use tokio::time::Instant;
 
 use crate::shutdown::Shutdown;
 
-// The earlier name, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::report as tell;
-
 pub(crate) const CHECK_EVERY: Duration = Duration::from_mins(10);
 const LOG_EVERY: Duration = Duration::from_hours(1);
 

@@ -67,10 +67,7 @@ impl RelayMember {
         request.bytes_max = granted;
         let mut claimed = claim(request).await.inspect_err(|_| self.account.record(held, false))?;
         if self.group.names_outboxes.load(Ordering::Relaxed) {
-            claimed
-                .claims
-                .iter_mut()
-                .for_each(|claim| claim.name_outbox(&self.outbox));
+            claimed.claims.iter_mut().for_each(|claim| claim.name_outbox(&self.outbox));
         }
         self.account.record(held + claimed.claims.iter().map(Claim::weight).sum::<usize>(), claimed.more);
         Ok(claimed)

@@ -34,21 +34,10 @@ use tokio::time::Instant;
 use crate::retention::{PURGE_EVERY, STEP_ROWS_MAX, pause_after, shutdown_within};
 use crate::shutdown::Shutdown;
 
-pub use consign_core::once::{Answer, Call, Fingerprint, Refusal};
-pub use consign_store::once::{
-    Begun, Forgotten as Purged, Once as Idempotency, OnceSettings as IdempotencySettings, Run,
-};
+pub use consign_core::idempotency::{Answer, Call, Fingerprint, Refusal};
+pub use consign_store::idempotency::{Begun, Idempotency, IdempotencySettings, Purged, Run};
 #[cfg(feature = "api")]
 pub use layer::{IdempotencyLayer, IdempotencyService};
-
-// Earlier names, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::{
-    Idempotency as Once, IdempotencySettings as OnceSettings, Purged as Forgotten, purge as forget,
-};
-#[cfg(feature = "api")]
-#[doc(hidden)]
-pub use self::{IdempotencyLayer as OnceLayer, IdempotencyService as OnceService};
 
 /// Deletes expired responses and keys in small batches until shutdown. Several processes may run this.
 pub async fn purge<D: Backend>(requests: Idempotency<D>, mut shutdown: Shutdown) {

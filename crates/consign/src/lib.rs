@@ -215,7 +215,3 @@ pub use inbox::HandlerError;
 pub use outbox::NewEvent;
 #[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
 pub use service::{Consign, Running};
-
-// The earlier name, kept so that existing programs compile.
-#[doc(hidden)]
-pub use idempotency as once;

@@ -10,10 +10,6 @@ use tokio::time::{Instant, sleep};
 
 use crate::shutdown::Shutdown;
 
-// The earlier name, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::{is_unavailable as is_away, retry_while_unavailable as patiently};
-
 /// Initial retry delay. It doubles after each failure.
 const PAUSE: Duration = Duration::from_millis(250);
 /// Maximum retry delay, and so the longest idle time after the database recovers.

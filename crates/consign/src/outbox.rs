@@ -26,6 +26,4 @@ pub use consign_store::postgres::{Database as PostgresDatabase, Outbox as Postgr
 pub use consign_store::record::Audit;
 #[cfg(feature = "sqlite")]
 pub use consign_store::sqlite::{Database as SqliteDatabase, Outbox as SqliteOutbox};
-pub use consign_store::{
-    AppendOnlyTable, ColumnValue, ExistingRows, Intake, SourceTable, TypeSource, WhenSent,
-};
+pub use consign_store::{ColumnValue, ExistingRows, Intake, SourceTable, TypeSource, WhenSent};

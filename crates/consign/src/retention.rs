@@ -17,10 +17,6 @@ pub(crate) mod reported;
 
 pub use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
-// Earlier names, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::{RetentionPeriods as Spans, purge as forget};
-
 pub(crate) const PURGE_EVERY: Duration = Duration::from_mins(1);
 /// Maximum number of rows deleted in one batch.
 pub const STEP_ROWS_MAX: u32 = 1_000;

@@ -39,15 +39,9 @@ mod parked;
 mod queues;
 mod worker;
 
-pub use queues::{Batch, Bounds, Course, WorkerQueues};
 pub use parked::{AnyReceipt, ParkedReceipt, Wait};
-#[doc(hidden)]
-pub use queues::WorkerQueues as Lanes;
+pub use queues::{Batch, Bounds, Course, WorkerQueues};
 pub use worker::{Report, Worker};
-
-// The earlier name, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::WorkerContext as Surroundings;
 
 /// The action to take after a conflict (same business key, different content) was recorded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

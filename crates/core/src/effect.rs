@@ -23,7 +23,6 @@
 //! there. It writes the record once that push fails or is slow.
 
 mod attempt;
-mod earlier_names;
 mod fingerprint;
 
 use std::time::Duration;
@@ -226,11 +225,3 @@ pub trait Conversation: Send {
         Duration::ZERO
     }
 }
-
-// Earlier names, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::InDoubtCall as Doubted;
-#[doc(hidden)]
-pub use self::InDoubtLog as Doubts;
-#[doc(hidden)]
-pub use self::OutgoingCall as Departure;

@@ -10,10 +10,6 @@ use crate::json::Json;
 use crate::operation::{Compared, Comparison, Operation};
 use crate::value::Value;
 
-// Earlier name, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::DuplicateFilter as RepeatFilter;
-
 /// A filter's guess about one operation. Any guess may be wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hint {

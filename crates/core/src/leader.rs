@@ -21,10 +21,6 @@ use crate::ports::Claimed;
 use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
-// Earlier names, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::{FetchMode as Taking, Leader as Owner};
-
 /// How long the leader claims rows after it has detected another writer.
 const CLAIM_FALLBACK: Duration = Duration::from_mins(1);
 
@@ -132,13 +128,6 @@ impl Leader {
         std::mem::replace(&mut self.fallback_until, now.plus(CLAIM_FALLBACK)) <= now
     }
 
-    /// The earlier name of [`Self::record_foreign_writer`].
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `record_foreign_writer`")]
-    pub fn beware(&mut self, now: Monotonic) -> bool {
-        self.record_foreign_writer(now)
-    }
-
     /// Forgets the rows whose lease or skip has expired. Unlike the relay's sweep, this changes only memory.
     /// Returns the number of due rows that the next query may have to skip.
     pub fn sweep(&mut self, now: Monotonic) -> usize {
@@ -163,13 +152,6 @@ impl Leader {
             (_, true) => FetchMode::Claim,
             (_, false) => FetchMode::Read,
         }
-    }
-
-    /// The earlier name of [`Self::fetch_mode`].
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `fetch_mode`")]
-    pub fn taking(&self, now: Monotonic) -> FetchMode {
-        self.fetch_mode(now)
     }
 
     /// Returns true if a due row may be fetched. Check before reading: its settle may commit at any time.

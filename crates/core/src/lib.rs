@@ -19,7 +19,7 @@
 //!   [`consumer`] adds batching, retries and dead letters, [`filter`] a duplicate cache, and [`declared`] SQL
 //!   consumers. [`offsets`] decides what a consumer of a log may commit, and `verification` whether a consumer has
 //!   missed a sent event.
-//! - Related patterns: [`effect`] (HTTP calls), [`once`] (idempotent APIs), [`transaction`] (RocketMQ
+//! - Related patterns: [`effect`] (HTTP calls), [`idempotency`] (idempotent APIs), [`transaction`] (RocketMQ
 //!   transactions).
 //! - Adapters implement the traits in [`ports`].
 //! - Support: [`json`] and [`value`] (exact payload values), [`time`], [`failure`] (typed reasons), [`finding`],
@@ -40,12 +40,12 @@ pub mod filter;
 pub mod finding;
 pub mod forwarded;
 pub mod guard;
+pub mod idempotency;
 pub mod inbox;
 pub mod json;
 pub mod leader;
 pub mod lease;
 pub mod offsets;
-pub mod once;
 pub mod operation;
 pub mod outcome;
 pub mod ports;
@@ -64,9 +64,3 @@ pub mod time;
 pub mod transaction;
 pub mod value;
 pub mod verification;
-
-// Earlier names, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::leader as owner;
-#[doc(hidden)]
-pub use self::systemic as trouble;

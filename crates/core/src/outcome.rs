@@ -8,10 +8,6 @@ use std::time::Duration;
 use crate::answer::Ending;
 use crate::failure::FailureReason;
 
-// Earlier names, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::UnknownReason as Doubt;
-
 /// The code of an unroutable outcome if the exchange or topic exists, and no queue subscribes to the message. It is
 /// AMQP's `NO_ROUTE`.
 pub const NO_SUBSCRIBER: u16 = 312;

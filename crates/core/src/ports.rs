@@ -21,10 +21,6 @@ use crate::statement::Statement;
 use crate::systemic::{SystemicFailure, SystemicFailureNote};
 use crate::value::Value;
 
-// Earlier name, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::PublishMode as Lane;
-
 /// A failed database operation, classified by how the caller should react.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {

@@ -8,12 +8,6 @@
 
 use std::time::Duration;
 
-// Earlier names, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::SystemicFailure as Trouble;
-#[doc(hidden)]
-pub use self::SystemicFailureNote as TroubleNote;
-
 const SCOPE_CHARS_MAX: usize = 512;
 
 /// A route's circuit breaker is named `DESTINATION EVENT_TYPE ROUTE_KEY`. This no-break space replaces each space

@@ -2,10 +2,6 @@
 
 use std::time::Duration;
 
-// The earlier name, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::RandomSource as Draw;
-
 /// A point on the process's monotonic clock. It is never stored, sent or compared with a wall-clock time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Monotonic(Duration);

@@ -27,10 +27,6 @@ pub mod repair;
 use std::fmt;
 use std::time::Duration;
 
-// Earlier names, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::UnknownReason as Doubt;
-
 /// Proof that the local transaction committed.
 ///
 /// ```compile_fail,E0423

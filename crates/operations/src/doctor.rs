@@ -7,9 +7,8 @@ use consign_config::internal::marker_names;
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig, OutboxConfig};
 use consign_core::declared::BindingSource;
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
-use consign_store::diagnostic::counted;
 use consign_store::inbox::cutoff::future_cutoff_findings;
 
 use crate::changes::consumer_changes;

@@ -30,14 +30,8 @@ pub(crate) mod results;
 pub(crate) mod tables;
 
 pub use in_doubt::InDoubtTable;
-pub use operators::OpenEffects;
-
-// Deprecated names, kept so that existing programs compile.
-#[doc(hidden)]
-pub use self::InDoubtRecord as DoubtRecord;
-#[doc(hidden)]
-pub use self::InDoubtTable as EffectDoubts;
 pub(crate) use operators::CallUpdate;
+pub use operators::OpenEffects;
 
 /// Maximum stored length of a provider's reference or request id, in bytes.
 const PROVIDER_ID_BYTES_MAX: usize = 255;

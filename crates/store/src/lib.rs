@@ -5,7 +5,7 @@
 //! `sqlite`, behind features of the same names, connect to one. A *standard name* is a table's or column's
 //! default name, which a config may map to another. The source is grouped by subject:
 //!
-//! - `outbox`: publishing. `inbox`: consuming. [`effect`]: HTTP calls. [`once`]: idempotent API requests.
+//! - `outbox`: publishing. `inbox`: consuming. [`effect`]: HTTP calls. [`idempotency`]: idempotent API requests.
 //!   [`transaction`]: transaction messages.
 //! - `operators`: status, trace, replay, purge and reconcile. `schema`: migrations. `findings`:
 //!   `consign doctor`.
@@ -22,8 +22,8 @@ pub mod effect;
 mod findings;
 #[cfg(test)]
 mod fuzz;
+pub mod idempotency;
 pub mod inbox;
-pub mod once;
 pub mod operators;
 pub mod outbox;
 pub mod schema;
@@ -48,8 +48,6 @@ pub use crate::outbox::source::{
     ColumnValue, ExistingRows, Intake, IntakeStatus, InvalidSource, PassedBy, SourceOutbox, SourceSurvey,
     SourceTable, SqlExpression, StrandedRows, TypeSource, ValueCounts, WhenSent,
 };
-/// The earlier names of [`SourceOutbox`] and [`SourceTable`].
-pub use crate::outbox::source::{SourceOutbox as AppendOnlyOutbox, SourceTable as AppendOnlyTable};
 pub use crate::outbox::{Outbox, order, row};
 pub use crate::schema::script::{SCHEMA_VERSION, Script};
 pub use crate::schema::{Migration, PayloadColumn, Rebuilds, Schema, Step};

@@ -1,6 +1,5 @@
 //! The simulated outbox table. It checks the invariants on every change to a row.
 
-mod append_only;
 mod claim;
 mod exclusive;
 mod operate;
@@ -22,9 +21,6 @@ use crate::guard::StoreGuard;
 
 use systemic_failure::FailureRow;
 
-#[doc(hidden)]
-#[expect(deprecated, reason = "kept so that existing programs compile")]
-pub use append_only::Pass;
 pub use exclusive::Claimer;
 pub use row::{Row, RowKind, Status};
 

@@ -5,12 +5,12 @@ use std::io::{IsTerminal, stdout};
 
 use consign_config::ConfigArguments;
 use consign_config::parts::store::findings::OutboxFinding;
+use consign_core::finding::counted;
 use consign_core::finding::{Finding, Severity};
 use consign_operations::dead::letter;
 use consign_operations::doctor::by_outbox::{Shown, findings_by_outbox, select_findings};
 use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::{self, Exit, Style};
-use consign_store::diagnostic::counted;
 use serde_json::json;
 
 #[derive(Debug, clap::Args)]

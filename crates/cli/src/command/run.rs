@@ -27,9 +27,9 @@ use anyhow::{Context, bail, ensure};
 use consign::clock::ProcessClock;
 use consign::consumer::ConsumerEnd;
 use consign::faults;
+use consign::idempotency::{self, Idempotency};
 use consign::internal::purge_markers;
 use consign::metrics::counters;
-use consign::once::{self, Once};
 use consign::service::assembly::{Ended, Service};
 use consign::shutdown::{Shutdown, shutdown};
 use consign_core::finding::{Finding, Severity};
@@ -235,7 +235,10 @@ async fn run_parts(
     // Delete the expired records of an idempotent API in the background.
     let mut purging = JoinSet::new();
     if let Some(settings) = config.api {
-        purging.spawn(once::forget(Once::new(store.home.clone(), settings), controls.shutdown.clone()));
+        purging.spawn(idempotency::purge(
+            Idempotency::new(store.home.clone(), settings),
+            controls.shutdown.clone(),
+        ));
     }
 
     // With `[transaction]`, a relay also answers RocketMQ's checks of transaction messages.

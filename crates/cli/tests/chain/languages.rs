@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
+use consign::idempotency::{Answer, Begun, Call, Fingerprint, Idempotency, IdempotencySettings};
 use consign_config::ConnectionUrl;
 
 use crate::harness::Deployment;
@@ -85,7 +85,10 @@ async fn each_language_runs_a_request_once_and_replays_what_the_others_answered(
     run_command(&["migrate"], &config).assert_success();
     assert!(!is_missed());
     deployment.run("CREATE TABLE api_order (id SERIAL, caller TEXT)").await;
-    let once = Once::new(consign::mysql::Database::beside(deployment.mysql_pool()), OnceSettings::default());
+    let once = Idempotency::new(
+        consign::mysql::Database::beside(deployment.mysql_pool()),
+        IdempotencySettings::default(),
+    );
     let first = vectors().next().unwrap();
     let request = |key: &str, vector: &[&str]| format!("ada\t{key}\t{}\n", vector[..4].join("\t"));
     let mut known = Vec::new();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
+use consign::idempotency::{Answer, Begun, Call, Fingerprint, Idempotency, IdempotencySettings};
 use consign_core::ports::StoreError;
 use consign_store::{Schema, postgres};
 use consign_testkit::servers::services;
@@ -78,7 +78,7 @@ async fn idempotent_requests_use_up_no_connections_while_the_standby_is_absent()
     Schema::new(postgres::Database::open(&options).unwrap()).with_requests().apply().await.unwrap();
     deployment.run(&format!("ALTER DATABASE {} SET synchronous_commit = on", deployment.name)).await;
     options.unit_timeout = Duration::from_secs(1);
-    let once = Once::new(postgres::Database::open(&options).unwrap(), OnceSettings::default());
+    let once = Idempotency::new(postgres::Database::open(&options).unwrap(), IdempotencySettings::default());
     let mut requests = 0;
     let mut request = async || {
         requests += 1;

@@ -9,7 +9,7 @@ use consign::retention::{AttemptLog, RetentionPeriods};
 use consign::service::Subscription;
 use consign_config::parts::{consumer_settings, relay_options};
 use consign_config::{Config, Environment};
-use consign_store::AppendOnlyTable;
+use consign_store::SourceTable;
 use consign_store::mapping::Identifier;
 use sqlx::{Sqlite, SqlitePool};
 
@@ -37,7 +37,7 @@ fn assert_same_relay(builder: &Consign<Sqlite>, config: &str) {
 
 #[tokio::test]
 async fn each_mode_has_the_same_defaults() {
-    let table = AppendOnlyTable::new(Identifier::table("outboxevent").unwrap());
+    let table = SourceTable::new(Identifier::table("outboxevent").unwrap());
 
     assert_same_relay(&builder(), "");
     assert_same_relay(&builder().exclusive(), "[relay]\nmode = 'exclusive'");

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use consign_core::once::{Call, Fingerprint, Refusal};
+use consign_core::idempotency::{Call, Fingerprint, Refusal};
 use futures_util::future::BoxFuture;
 use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::request::Parts;

@@ -1,7 +1,7 @@
 //! Builds the HTTP responses of an idempotent API, for any body type that implements `From<Bytes>`.
 
 use bytes::Bytes;
-use consign_core::once::{Answer, Refusal};
+use consign_core::idempotency::{Answer, Refusal};
 use consign_core::ports::StoreError;
 use http::header::{CONTENT_TYPE, ETAG, LINK, LOCATION, RETRY_AFTER};
 use http::{HeaderName, HeaderValue, Response, StatusCode};
@@ -62,7 +62,7 @@ pub fn refused<B: From<Bytes>>(refusal: &Refusal) -> Response<B> {
 /// Builds a 503 response for a transient error, otherwise a 500. The cause is logged, not sent to the client.
 pub fn failed<B: From<Bytes>>(error: &(dyn std::error::Error + 'static)) -> Response<B> {
     tracing::warn!(%error, "idempotent request failed");
-    match consign_store::once::meaning(error) {
+    match consign_store::idempotency::meaning(error) {
         Some(StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::CommitUnknown(_)) => {
             problem(
                 StatusCode::SERVICE_UNAVAILABLE,

@@ -111,13 +111,6 @@ impl<D: Backend> RelayOutbox<D> {
         Ok(Self::Ordered(ordered, relay))
     }
 
-    /// The earlier name of [`Self::check_schema`].
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `check_schema`")]
-    pub async fn looked_at(self) -> Result<Self, StoreError> {
-        self.check_schema().await
-    }
-
     /// Returns the table problems that block or slow down publishing in this mode.
     pub async fn faults(&self) -> Result<Vec<Finding>, StoreError> {
         let mut faults = self.table().faults().await?;

@@ -164,7 +164,7 @@ async fn a_client_disconnect_does_not_cancel_the_handler() {
         }
     };
     let app = axum::Router::new().route("/", axum::routing::post(handler));
-    let mut app = app.layer(consign::once::OnceLayer::new(|_| Some("ada".into())));
+    let mut app = app.layer(consign::idempotency::IdempotencyLayer::new(|_| Some("ada".into())));
     let request =
         http::Request::post("/").header("idempotency-key", "k").body(axum::body::Body::empty()).unwrap();
 
@@ -179,9 +179,9 @@ async fn a_client_disconnect_does_not_cancel_the_handler() {
 
 /// Returns the layer's response. The handler echoes the key that it receives.
 async fn through_the_layer(caller: Option<String>, key: &str) -> (http::response::Parts, String) {
-    let handler = async |call: axum::Extension<consign::once::Call>| call.token().to_owned();
+    let handler = async |call: axum::Extension<consign::idempotency::Call>| call.token().to_owned();
     let app = axum::Router::new().route("/", axum::routing::post(handler));
-    let mut app = app.layer(consign::once::OnceLayer::new(move |_| caller.clone()));
+    let mut app = app.layer(consign::idempotency::IdempotencyLayer::new(move |_| caller.clone()));
     let request =
         http::Request::post("/").header("idempotency-key", key).body(axum::body::Body::empty()).unwrap();
     let (head, body) = tower_service::Service::call(&mut app, request).await.unwrap().into_parts();

@@ -128,13 +128,6 @@ where
         self.attribution().probe_at()
     }
 
-    /// The earlier name of [`Self::next_probe_at`].
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `next_probe_at`")]
-    pub fn wants_one_at(&self) -> Option<Monotonic> {
-        self.next_probe_at()
-    }
-
     /// Processes a batch until every delivery is acknowledged, parked, dead-lettered or returned to the
     /// broker. Retries for as long as the database is unavailable.
     ///

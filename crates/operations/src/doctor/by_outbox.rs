@@ -6,14 +6,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use consign_config::Config;
-use consign_config::internal;
 use consign_config::internal::MANY_OUTBOXES;
 use consign_config::parts::Store;
 use consign_config::parts::store::connect::{has_shards, open_store_for_outboxes};
-use consign_config::parts::store::findings::OutboxFinding;
+use consign_config::parts::store::findings::{self as store_findings, OutboxFinding};
 use consign_config::parts::store::for_each_outbox;
-use consign_core::finding::{Finding, Severity};
-use consign_store::diagnostic::counted;
+use consign_config::topology::publish_path::check_publish_paths;
+use consign_core::finding::{Finding, Severity, counted};
 
 use super::{config_findings, consumer_findings, event_findings, growth};
 use crate::internal::is_unavailable;
@@ -36,7 +35,7 @@ pub async fn findings_by_outbox(
     };
     match &opened {
         Ok(store) => {
-            findings.extend(internal::findings_by_outbox(store, config).await?);
+            findings.extend(store_findings::findings_by_outbox(store, config).await?);
             let checks = for_each_outbox(&config.outboxes, |outbox| event_findings(config, store, outbox));
             for (outbox, stuck) in checks.await {
                 let (found, destinations) = match stuck {
@@ -69,7 +68,7 @@ pub async fn findings_by_outbox(
         ))),
     }
 
-    findings.extend(internal::check_publish_paths(config).await?.into_iter().map(general));
+    findings.extend(check_publish_paths(config).await?.into_iter().map(general));
     // Run these concurrently, so that a broker that does not answer costs only one timeout.
     let (unread, dead, runtime) =
         tokio::join!(growth::queue_findings(config), growth::dead_queue_findings(config), async {

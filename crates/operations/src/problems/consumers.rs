@@ -4,9 +4,9 @@
 //! has the counts of one consumer's unfinished messages.
 
 use consign_config::Config;
+use consign_core::finding::counted;
 use consign_core::printed::shell_option;
 use consign_core::problem::ProblemKind;
-use consign_store::diagnostic::counted;
 use serde_json::Value;
 
 use super::causes::Symptom;

@@ -5,10 +5,10 @@
 
 use consign::internal::shard_subject;
 use consign_config::{Config, OutboxConfig};
+use consign_core::finding::counted;
 use consign_core::printed::shell_option;
 use consign_core::problem::ProblemKind;
 use consign_core::route::DestinationName;
-use consign_store::diagnostic::counted;
 use consign_store::mapping::Identifier;
 
 use super::causes::Symptom;

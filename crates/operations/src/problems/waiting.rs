@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use consign_config::{Config, Reads};
 use consign_core::failure::FailureReason;
-use consign_core::finding::Severity;
+use consign_core::finding::{Severity, counted};
 use consign_core::printed::{shell_operand, shell_option};
-use consign_store::diagnostic::counted;
 
 use super::causes::Symptom;
 use super::{RuntimeProblem, Subject};

@@ -7,7 +7,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::PoisonError;
 
-use consign_store::diagnostic::counted;
+use consign_core::finding::counted;
 use consign_store::reconcile::{Counts, DiscrepancyRecord, NAMED_MAX};
 use consign_store::walk::Position;
 use serde::{Deserialize, Serialize};

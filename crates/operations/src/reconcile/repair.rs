@@ -15,7 +15,7 @@ use anyhow::{Context, anyhow, bail};
 use consign_config::parts::Store;
 use consign_config::reconcile::{DeclaredCheck, Source};
 use consign_core::event::EventId;
-use consign_store::diagnostic::counted;
+use consign_core::finding::counted;
 use consign_store::reconcile::Counts;
 use consign_store::record::Audit;
 use consign_store::walk::{LackingEvent, Position};

@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig, topology};
+use consign_core::finding::counted;
 use consign_core::ports::StoreError;
 use consign_core::printed::shell_option;
 use consign_core::route::DestinationName;
 use consign_socket::lookup;
-use consign_store::diagnostic::counted;
 use serde::Serialize;
 use tokio::sync::{Mutex, OnceCell};
 

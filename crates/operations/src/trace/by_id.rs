@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 use consign_config::OutboxConfig;
 use consign_core::event::EventId;
+use consign_core::finding::counted;
 use consign_core::ports::StoreError;
-use consign_store::diagnostic::counted;
 use consign_store::outbox::source::trace::has_ignored_row;
 use consign_store::retention::OnSent;
 use futures_util::future::join_all;

@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use consign_broker::embedded::Look;
 use consign_core::failure::FailureReason;
+use consign_core::finding::counted;
 use consign_core::guard::Verdict;
 use consign_core::operation::Operation;
 use consign_core::value::Timestamp;
-use consign_store::diagnostic::counted;
 use consign_store::inbox::trace::{REPLACED, is_provisional};
 use consign_store::outbox::ordered::scheduled::ScheduledBlocker;
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};

@@ -63,11 +63,6 @@ pub fn cut(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }
 
-/// The earlier path of [`consign_core::finding::counted`], kept so that existing programs compile.
-pub fn counted(number: impl std::fmt::Display, noun: &str) -> String {
-    consign_core::finding::counted(number, noun)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

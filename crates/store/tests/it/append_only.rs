@@ -12,7 +12,7 @@ use consign_core::settle::{SettleBatch, Settled, Settlement};
 use consign_core::time::Monotonic;
 use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::record::Audit;
-use consign_store::{AppendOnlyOutbox, AppendOnlyTable, ExistingRows, PayloadColumn, Schema};
+use consign_store::{ExistingRows, PayloadColumn, Schema, SourceOutbox, SourceTable};
 use sqlx::{AssertSqlSafe, raw_sql};
 
 use crate::site::{NUMBERS, Place, Site};
@@ -45,17 +45,17 @@ async fn site(place: Place) -> Site {
     site
 }
 
-fn table(name: &str) -> AppendOnlyTable {
-    AppendOnlyTable::new(Identifier::table(name).unwrap())
+fn table(name: &str) -> SourceTable {
+    SourceTable::new(Identifier::table(name).unwrap())
 }
 
-async fn relay_of(site: &Site, table: AppendOnlyTable) -> AppendOnlyOutbox {
+async fn relay_of(site: &Site, table: SourceTable) -> SourceOutbox {
     let relay = site.outbox().await.with_payload_max(20_000).append_only(table, "ada".into(), HOUR, 2);
     relay.check().await.unwrap();
     relay
 }
 
-async fn relay(site: &Site) -> AppendOnlyOutbox {
+async fn relay(site: &Site) -> SourceOutbox {
     relay_of(site, table("outboxevent")).await
 }
 
@@ -69,7 +69,7 @@ pub fn request(limit: u32) -> ClaimRequest {
 }
 
 /// Claims until there are events, as the relay engine does.
-pub async fn take(relay: &AppendOnlyOutbox, limit: u32) -> Vec<Claim> {
+pub async fn take(relay: &SourceOutbox, limit: u32) -> Vec<Claim> {
     let began = Instant::now();
     loop {
         match relay.claim(request(limit)).await {
@@ -80,10 +80,7 @@ pub async fn take(relay: &AppendOnlyOutbox, limit: u32) -> Vec<Claim> {
     }
 }
 
-pub async fn settle(
-    relay: &AppendOnlyOutbox,
-    settlements: impl IntoIterator<Item = Settlement>,
-) -> Vec<Settled> {
+pub async fn settle(relay: &SourceOutbox, settlements: impl IntoIterator<Item = Settlement>) -> Vec<Settled> {
     relay
         .settle(&SettleBatch { settlements: settlements.into_iter().collect(), repeat: false })
         .await
@@ -97,7 +94,7 @@ pub fn names(claims: &[Claim]) -> String {
 }
 
 /// Settles the next events as sent, and returns their names.
-pub async fn send(relay: &AppendOnlyOutbox, limit: u32) -> String {
+pub async fn send(relay: &SourceOutbox, limit: u32) -> String {
     let claims = take(relay, limit).await;
     let names = names(&claims);
     let applied = vec![Applied; claims.len()];

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use consign_core::once::{Answer, Call, Fingerprint, Refusal};
+use consign_core::idempotency::{Answer, Call, Fingerprint, Refusal};
 use consign_core::ports::StoreError;
-use consign_store::once::{Begun, Forgotten, Once, OnceSettings};
+use consign_store::idempotency::{Begun, Idempotency, IdempotencySettings, Purged};
 use consign_store::{Database, Schema};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -21,11 +21,11 @@ on_every_database!(
 const ORDER: &str = "INSERT INTO api_order VALUES (1)";
 const ORDERS: &str = "SELECT COUNT(*) FROM api_order";
 
-async fn site(place: Place) -> (Site, OnceSettings) {
+async fn site(place: Place) -> (Site, IdempotencySettings) {
     let site = Site::empty(place).await;
     site.run("CREATE TABLE api_order (amount INT)").await;
     Schema::new(site.database().await).with_requests().apply().await.unwrap();
-    let mut settings = OnceSettings::default();
+    let mut settings = IdempotencySettings::default();
     settings.wait = Duration::from_mins(1);
     settings.connections = 6;
     (site, settings)
@@ -40,10 +40,15 @@ pub fn answer() -> Answer {
 }
 
 /// Runs the calls concurrently and returns their HTTP statuses in order: 200 for a replay, 500 for a failure.
-async fn statuses(site: &Site, settings: OnceSettings, calls: Vec<Call>, work: &'static str) -> Vec<u16> {
+async fn statuses(
+    site: &Site,
+    settings: IdempotencySettings,
+    calls: Vec<Call>,
+    work: &'static str,
+) -> Vec<u16> {
     macro_rules! on {
         ($database:expr) => {{
-            let once = &Once::new($database, settings);
+            let once = &Idempotency::new($database, settings);
             let one = async |call: Call| loop {
                 break match once.begin(call.clone()).await {
                     Ok(Begun::Run(mut run)) => match sqlx::raw_sql(work).execute(&mut **run.tx()).await {
@@ -102,15 +107,15 @@ async fn an_unfinished_request_runs_again(place: Place) {
         let mut hasty = settings;
         hasty.wait = Duration::ZERO;
         hasty.silent_max = Duration::from_mins(5);
-        let running = Once::new(server.clone(), settings).begin(key()).await.unwrap();
-        let begun = Once::new(server.clone(), hasty).begin(key()).await;
+        let running = Idempotency::new(server.clone(), settings).begin(key()).await.unwrap();
+        let begun = Idempotency::new(server.clone(), hasty).begin(key()).await;
         assert!(matches!(begun, Ok(Begun::Refused(Refusal::Running))));
         drop(running);
         hasty.wait = settings.wait;
         hasty.silent_max = Duration::from_secs(3);
         macro_rules! hang {
             ($server:expr) => {{
-                let Ok(Begun::Run(mut run)) = Once::new($server, hasty).begin(key()).await else {
+                let Ok(Begun::Run(mut run)) = Idempotency::new($server, hasty).begin(key()).await else {
                     panic!("expected the request to run again")
                 };
                 sqlx::query(ORDER).execute(&mut **run.tx()).await.unwrap();
@@ -135,7 +140,7 @@ async fn an_unfinished_request_runs_again(place: Place) {
 async fn an_expired_timestamped_token_never_runs_again(place: Place) {
     let (site, mut settings) = site(place).await;
     let old = || vec![call("ada", "017f22e2-79b0-7cc3-98c4-dc0c0c07398f", "")];
-    let once = Once::new(site.database().await, settings);
+    let once = Idempotency::new(site.database().await, settings);
     let age = async |days: u64| {
         let created = site.ago(Duration::from_hours(24 * days));
         site.run(&format!("UPDATE consign_idempotency SET created_at = {created}")).await;
@@ -144,10 +149,10 @@ async fn an_expired_timestamped_token_never_runs_again(place: Place) {
         old
     };
     assert_eq!(statuses(&site, settings, old(), ORDER).await, [201]);
-    assert_eq!(once.forget(10).await, Ok(Forgotten::default()));
-    assert_eq!(age(2).await, Forgotten { answers: 1, markers: 0 });
+    assert_eq!(once.forget(10).await, Ok(Purged::default()));
+    assert_eq!(age(2).await, Purged { answers: 1, markers: 0 });
     assert_eq!(statuses(&site, settings, old(), ORDER).await, [410]);
-    assert_eq!(age(32).await, Forgotten { answers: 0, markers: 1 });
+    assert_eq!(age(32).await, Purged { answers: 0, markers: 1 });
 
     settings.dated_tokens = true;
 

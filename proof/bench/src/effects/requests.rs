@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use consign::NewEvent;
-use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
+use consign::idempotency::{Answer, Begun, Call, Fingerprint, Idempotency, IdempotencySettings};
 use consign_store::Outbox;
 
 use super::TABLE;
@@ -33,7 +33,7 @@ pub async fn cost(server: Option<Database>, outbox: &Outbox) -> anyhow::Result<C
     macro_rules! rounds {
         ($database:expr, $begin:expr) => {{
             let outbox = Outbox::new($database.clone(), outbox.mapping().clone(), "bench");
-            let once = Once::new($database.clone(), OnceSettings::default());
+            let once = Idempotency::new($database.clone(), IdempotencySettings::default());
             for _ in 0..ROUNDS {
                 let began = Instant::now();
                 for order in orders.by_ref().take(REQUESTS as usize) {

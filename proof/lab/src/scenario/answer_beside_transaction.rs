@@ -1,6 +1,6 @@
 //! An API commits an order and crashes before it responds. The client retries the request.
 
-use consign::once::OnceSettings;
+use consign::idempotency::IdempotencySettings;
 
 use crate::process::Process;
 use crate::record::Actor;
@@ -12,7 +12,8 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
 }
 
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
-    let order = api::consign_handler(process, OnceSettings::default(), ("the key", 100), async {}).await?;
+    let order =
+        api::consign_handler(process, IdempotencySettings::default(), ("the key", 100), async {}).await?;
     process.crash(Actor::Shop);
     api::record_response(process, order, 100).await
 }

@@ -1,6 +1,6 @@
 //! Shared by the API scenarios: a client that wants one order, a naive handler, and a handler with consign.
 
-use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
+use consign::idempotency::{Answer, Begun, Call, Fingerprint, Idempotency, IdempotencySettings};
 
 use crate::process::Process;
 use crate::record::{Action, Actor};
@@ -51,12 +51,12 @@ pub async fn make_order(process: &Process, amount: i64) -> anyhow::Result<i64> {
 /// The handler with consign. `work` runs inside its transaction.
 pub async fn consign_handler(
     process: &Process,
-    settings: OnceSettings,
+    settings: IdempotencySettings,
     (key, amount): (&str, i64),
     work: impl Future<Output = ()>,
 ) -> anyhow::Result<Option<i64>> {
     let call = Call::new("client", key, Fingerprint::of("POST", "/orders", "", &amount.to_be_bytes()))?;
-    let (action, answer) = match Once::new(process.database.file()?, settings).begin(call).await? {
+    let (action, answer) = match Idempotency::new(process.database.file()?, settings).begin(call).await? {
         Begun::Run(mut run) => {
             let order: i64 = sqlx::query_scalar(ORDER).bind(amount).fetch_one(&mut **run.tx()).await?;
             work.await;

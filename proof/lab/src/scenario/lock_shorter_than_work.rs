@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign::once::OnceSettings;
+use consign::idempotency::IdempotencySettings;
 
 use crate::process::Process;
 use crate::record::{Action, Actor};
@@ -37,7 +37,7 @@ pub async fn consign(process: &Process) -> anyhow::Result<()> {
         let work = async { tokio::time::sleep(3 * LOCK).await };
         api::record_response(
             process,
-            api::consign_handler(process, OnceSettings::default(), ("the key", 100), work).await?,
+            api::consign_handler(process, IdempotencySettings::default(), ("the key", 100), work).await?,
             100,
         )
         .await

@@ -1,6 +1,6 @@
 //! A client reuses an idempotency key for a different amount.
 
-use consign::once::OnceSettings;
+use consign::idempotency::IdempotencySettings;
 
 use crate::process::Process;
 use crate::scenario::api;
@@ -16,7 +16,8 @@ pub async fn consign(process: &Process) -> anyhow::Result<()> {
     for amount in [100, 250] {
         api::record_response(
             process,
-            api::consign_handler(process, OnceSettings::default(), ("the key", amount), async {}).await?,
+            api::consign_handler(process, IdempotencySettings::default(), ("the key", amount), async {})
+                .await?,
             amount,
         )
         .await?;

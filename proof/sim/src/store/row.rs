@@ -70,12 +70,6 @@ pub struct Row {
     /// The exact bytes that every published message must carry.
     pub payload: Bytes,
     pub status: Status,
-    #[doc(hidden)]
-    #[deprecated(note = "ignored, because the simulator runs the production leader of source tables")]
-    pub appended: bool,
-    #[doc(hidden)]
-    #[deprecated(note = "ignored, because the simulator runs the production leader of source tables")]
-    pub receipt: Option<i64>,
     /// The `lease_token` column.
     pub token: Option<u128>,
     pub attempts: u32,
@@ -116,7 +110,6 @@ pub struct Row {
 
 impl Row {
     /// Creates a row that is inserted but not yet committed.
-    #[expect(deprecated, reason = "the unused fields need a value")]
     pub fn new(number: usize, kind: RowKind, destination: usize, padding: usize) -> Self {
         let start = Monotonic::default();
         Self {
@@ -127,8 +120,6 @@ impl Row {
             given: None,
             payload: Bytes::from(format!(r#"{{"event":{number},"padding":"{:padding$}"}}"#, "")),
             status: Status::Absent,
-            appended: false,
-            receipt: None,
             token: None,
             attempts: 0,
             locked_until: start,

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign_core::event::EventId;
+use consign_core::finding::counted;
 use consign_core::printed::printed_utc;
 use consign_operations::age;
 use consign_operations::output::{self, Form, Table};
@@ -17,7 +18,6 @@ use consign_operations::reconcile::repair::Repair;
 use consign_operations::reconcile::repair::review::Hold;
 use consign_operations::reconcile::{Checked, Place, Reconciler};
 use consign_store::Database;
-use consign_store::diagnostic::counted;
 use consign_store::reconcile::{Counts, NAMED_MAX};
 use serde_json::{Value, json};
 

@@ -4,6 +4,7 @@ use std::io::stdout;
 
 use consign_config::Config;
 use consign_core::finding::Severity;
+use consign_core::finding::counted;
 use consign_operations::output::config_flag::{with_config_flag, with_user_command};
 use consign_operations::output::wrap::wrap;
 use consign_operations::output::{self, Style, Table, printable, shortened};
@@ -12,7 +13,6 @@ use consign_operations::problems::{HealthVerdict, PROBLEMS_SHOWN, RuntimeProblem
 use consign_operations::reconcile::continuous::problem::VerificationProblemKind;
 use consign_operations::reconcile::continuous::report::VerificationReport;
 use consign_operations::status::{OutboxesStatus, ServiceStatus, Status};
-use consign_store::diagnostic::counted;
 
 const LINE_MAX: usize = 100;
 /// A longer name is cut in the tables. The problems have the whole name.

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use consign::once::{Once, OnceSettings};
+use consign::idempotency::{Idempotency, IdempotencySettings};
 use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 use consign_store::{Database, Outbox};
@@ -56,9 +56,9 @@ pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, 
 }
 
 /// Reports how many records of the idempotent API are due to be purged, or that their table is missing.
-pub async fn of_api(database: &Database, settings: OnceSettings) -> Result<Finding, StoreError> {
+pub async fn of_api(database: &Database, settings: IdempotencySettings) -> Result<Finding, StoreError> {
     const TABLE: &str = "consign_idempotency";
-    match Once::new(database.clone(), settings).old().await {
+    match Idempotency::new(database.clone(), settings).old().await {
         Ok(old) => Ok(Finding::fine(
             "api",
             TABLE,

@@ -10,8 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use consign_core::finding::Finding;
-use consign_store::diagnostic::counted;
+use consign_core::finding::{Finding, counted};
 use consign_store::driver::identity::ServerIdentity;
 use consign_store::driver::server_pool::LoginKey;
 

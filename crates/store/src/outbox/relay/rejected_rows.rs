@@ -20,7 +20,7 @@ use consign_core::ports::StoreError;
 
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::table::diagnostic::counted;
+use consign_core::finding::counted;
 
 const SKIP_FOR: Duration = Duration::from_mins(1);
 /// Maximum number of skipped rows, because every claim still reads each of them.

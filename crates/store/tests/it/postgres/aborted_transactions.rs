@@ -2,7 +2,7 @@
 
 use consign_core::ports::{CommitError, Mark, StoreError};
 use consign_store::Schema;
-use consign_store::once::{Begun, Once, OnceSettings};
+use consign_store::idempotency::{Begun, Idempotency, IdempotencySettings};
 use consign_store::transaction::{LocalMarkers, MessageCopy};
 use consign_testkit::postgres::TestDatabase;
 
@@ -17,7 +17,7 @@ async fn neither_a_marker_nor_a_response_is_reported_as_committed(_: Place) {
     let scratch = TestDatabase::new().await;
     Schema::new(open(&scratch)).with_transactions().with_requests().apply().await.unwrap();
     let markers = markers(open(&scratch), MessageCopy::Digest);
-    let once = Once::new(open(&scratch), OnceSettings::default());
+    let once = Idempotency::new(open(&scratch), IdempotencySettings::default());
     let mut tx = scratch.pool.begin().await.unwrap();
     assert_eq!(markers.mark(&mut tx, &key(1), &order()).await, Ok(Mark::Inserted));
     let Ok(Begun::Run(mut request)) = once.begin(call("ada", "k", "")).await else { panic!("not run") };

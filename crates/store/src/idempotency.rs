@@ -4,20 +4,20 @@
 //! The open transaction acts as the lock on the request's token. The database ends it if the process crashes
 //! or hangs. The *token* is the client's idempotency key, and the *marker* is the row that records its use.
 //!
-//! A request starts with [`Once::begin`], which tries to insert the marker:
+//! A request starts with [`Idempotency::begin`], which tries to insert the marker:
 //!
 //! | The token | Result |
 //! |---|---|
 //! | is new | [`Begun::Run`]: the caller makes its changes, and [`Run::finish`] commits them |
 //! | has a stored response, an [`Answer`] | [`Begun::Replayed`] |
-//! | belongs to a running request | waits for it, and is refused after [`OnceSettings::wait`] |
+//! | belongs to a running request | waits for it, and is refused after [`IdempotencySettings::wait`] |
 //! | was used for a different request, or its response is purged | [`Begun::Refused`] |
 
 use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::once::{Answer, Call, Refusal};
+use consign_core::idempotency::{Answer, Call, Refusal};
 use consign_core::ports::{CommitError, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
@@ -43,7 +43,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Settings for idempotent requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct OnceSettings {
+pub struct IdempotencySettings {
     /// How long a duplicate waits for the original request to finish.
     pub wait: Duration,
     /// How long responses are kept. After that, a duplicate learns only that the request was completed.
@@ -58,7 +58,7 @@ pub struct OnceSettings {
     pub silent_max: Duration,
 }
 
-impl Default for OnceSettings {
+impl Default for IdempotencySettings {
     fn default() -> Self {
         Self {
             wait: Duration::from_secs(1),
@@ -73,7 +73,7 @@ impl Default for OnceSettings {
 
 /// Runs each request at most once per token. Clones share the same connections.
 #[derive(Clone, Debug)]
-pub struct Once<D = Database> {
+pub struct Idempotency<D = Database> {
     requests: Arc<OnceState>,
     backend: PhantomData<fn() -> D>,
 }
@@ -81,14 +81,14 @@ pub struct Once<D = Database> {
 #[derive(Debug)]
 struct OnceState {
     database: Database,
-    settings: OnceSettings,
+    settings: IdempotencySettings,
     select: Sql,
     insert: Sql,
     /// The UPDATE that stores the response in the marker.
     answer: Sql,
 }
 
-/// The result of [`Once::begin`].
+/// The result of [`Idempotency::begin`].
 #[must_use]
 pub enum Begun<D> {
     /// The token is new: do the work, then call [`Run::finish`].
@@ -102,22 +102,22 @@ pub enum Begun<D> {
 /// A running request. Dropping it rolls back and records nothing, so the same token can run again.
 #[must_use = "a dropped run is rolled back"]
 pub struct Run<D> {
-    once: Once<D>,
+    once: Idempotency<D>,
     call: Call,
     transaction: Live,
 }
 
 /// The numbers of responses and markers that were purged, or are due for purging.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Forgotten {
+pub struct Purged {
     pub answers: u64,
     pub markers: u64,
 }
 
-impl<D: Backend> Once<D> {
+impl<D: Backend> Idempotency<D> {
     /// Creates the store in the business database, which needs the table from
     /// [`Schema::with_requests`](crate::Schema::with_requests). Requires a tokio runtime.
-    pub fn new(database: D, settings: OnceSettings) -> Self {
+    pub fn new(database: D, settings: IdempotencySettings) -> Self {
         let database = database.into().driver().for_requests(settings.connections, settings.silent_max);
         let [select, insert, answer] = [REQUEST_SELECT, REQUEST_INSERT, REQUEST_ANSWER]
             .map(|file| Sql::own(Database::dialect(&database), file));
@@ -161,19 +161,19 @@ impl<D: Backend> Once<D> {
     }
 
     /// Counts the responses and markers that are older than their retention periods.
-    pub async fn old(&self) -> Result<Forgotten, StoreError> {
+    pub async fn old(&self) -> Result<Purged, StoreError> {
         let OnceState { database, settings, .. } = &*self.requests;
         let select = query(&Sql::own(database.dialect(), REQUEST_COUNT))
             .set("answer_age", micros(settings.answers_kept))
             .set("marker_age", micros(settings.markers_kept));
         let read = |row: &Row| {
-            Ok(Forgotten { answers: count(row.get("answers")?), markers: count(row.get("markers")?) })
+            Ok(Purged { answers: count(row.get("answers")?), markers: count(row.get("markers")?) })
         };
         Ok(database.list(select, read).await?.pop().unwrap_or_default())
     }
 
     /// Purges up to `rows` expired responses and up to `rows` expired markers in one short transaction.
-    pub async fn forget(&self, rows: u32) -> Result<Forgotten, StoreError> {
+    pub async fn forget(&self, rows: u32) -> Result<Purged, StoreError> {
         let OnceState { database, settings, .. } = &*self.requests;
         check_clocks(database).await?;
         let [answers, markers] =
@@ -185,7 +185,7 @@ impl<D: Backend> Once<D> {
         let unit = database.transact(Purpose::General, |session| {
             async {
                 let answers = answers.execute(session).await.map_err(with_migration_advice)?;
-                Ok(Forgotten { answers, markers: markers.execute(session).await? })
+                Ok(Purged { answers, markers: markers.execute(session).await? })
             }
             .boxed()
         });
