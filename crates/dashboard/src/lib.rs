@@ -4,7 +4,8 @@
 //!   are served from memory, `board` combines the metrics of all processes, and `history` stores them for charts.
 //!   `monitor` feeds the metrics and the health checks from the process's relays and consumers, and `stalled` exports
 //!   their health as a gauge. `logins` tests a new relay's credentials, and `external` polls external consumers.
-//!   `availability` decides whether a database is up, and `pauses` exports operators' pauses.
+//!   `availability` decides whether a database is up, and `pauses` exports operators' pauses. `process` follows
+//!   the relays that start and stop.
 //! - HTTP: `server` accepts requests, `access` authenticates them, `pages` renders HTML, and `otlp` exports
 //!   telemetry.
 //! - Background work: `schedule` runs reconciliation, `verification` checks new events, and
@@ -44,13 +45,12 @@ mod bulk;
 pub mod external;
 pub mod health;
 mod history;
-#[doc(hidden)]
-pub mod internal;
 pub mod logins;
 mod monitor;
 mod otlp;
 mod pages;
 mod pauses;
+mod process;
 mod reply;
 pub mod sampler;
 mod schedule;

@@ -10,10 +10,10 @@ use consign_core::declared::BindingSource;
 use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 use consign_store::inbox::cutoff::future_cutoff_findings;
+use consign_store::inbox::unfilled::unfilled_column_findings;
 
 use crate::changes::consumer_changes;
 use crate::changes::routes::{diverted_applied_types, diverted_declared_types};
-use crate::internal::unfilled_marker_columns;
 use crate::problems::RuntimeProblem;
 use crate::problems::waiting::{stuck_events, stuck_messages};
 use crate::stuck::{self, Cause, Group, SAMPLED_MAX};
@@ -174,4 +174,10 @@ fn stuck_events_finding(config: &Config, outbox: &str, group: &Group, truncated:
         None => format!("outbox {outbox:?}"),
     };
     Finding { subject, ..stuck_events(config, outbox, group, truncated).into_finding() }
+}
+
+/// Reports the NOT NULL columns of the marker table that a consumer of the config does not fill.
+pub async fn unfilled_marker_columns(config: &Config, store: &Store) -> anyhow::Result<Vec<Finding>> {
+    let consumers: Vec<_> = config.own_consumers().map(|it| &*it.consumer).collect();
+    Ok(unfilled_column_findings(&store.inbox(config)?, &consumers).await?)
 }

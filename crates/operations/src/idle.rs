@@ -16,7 +16,7 @@ use consign_store::outbox::source::state::count_due_rows;
 use consign_store::status::{Due, WaitingEvent, WaitingEvents};
 
 use crate::external::dead_queues;
-use crate::internal::of_half;
+use crate::lookup_errors::of_half;
 use crate::reconcile::continuous::queue::QueueReader;
 use crate::stuck::POSTPONED_MAX;
 

@@ -13,7 +13,7 @@
 //!   `exclusive_order` finds an outbox whose order exclusive mode cannot keep.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, `when` parses
 //!   times, `readiness` defines the lines of `/readyz`, `owner` addresses commands to the right service, and
-//!   [`output`] prints.
+//!   [`output`] prints. `lookup_errors` classifies the errors of queries.
 
 pub mod age;
 pub mod changes;
@@ -27,8 +27,7 @@ pub mod exclusive_order;
 pub mod external;
 pub mod horizon;
 pub mod idle;
-#[doc(hidden)]
-pub mod internal;
+pub mod lookup_errors;
 pub mod output;
 pub mod owner;
 pub mod pause;

@@ -28,7 +28,7 @@ use serde_json::Value;
 
 use crate::changes::consumer_changes;
 use crate::changes::routes::{diverted_applied_types, diverted_declared_types};
-use crate::internal::is_unavailable;
+use crate::lookup_errors::is_unavailable;
 use crate::output::Exit;
 use crate::pause::{self, Pause};
 use crate::problems::processes::reported;

@@ -106,7 +106,7 @@ impl Tracer<'_> {
         self.linked_id_or_key(text).await.report
     }
 
-    pub(crate) async fn linked_id_or_key(self, text: &str) -> LinkedReport {
+    pub async fn linked_id_or_key(self, text: &str) -> LinkedReport {
         let mut report = LinkedReport::default();
         search::by_id_or_key(self, &mut report, text).await;
         report

@@ -8,7 +8,7 @@ use consign_config::internal::use_stored_names;
 use consign_config::parts;
 use consign_config::{Config, ConfigArguments};
 use consign_core::finding::counted;
-use consign_operations::internal::of_half;
+use consign_operations::lookup_errors::of_half;
 use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::{self, Decisions, Exit, Form, Payload, Table};
 use consign_store::Inbox;

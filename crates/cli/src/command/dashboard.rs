@@ -47,7 +47,7 @@ pub async fn serve(
     // `Reach::Nothing` requires no database to be reachable yet.
     let store = parts::open_store_to(&config, Reach::Nothing).await?;
     if part.watches_outboxes {
-        consign_dashboard::internal::set_outboxes(&dashboard, &config, &store);
+        dashboard.set_outboxes(&config, &store);
     }
 
     let mut tasks = JoinSet::new();

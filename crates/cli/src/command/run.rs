@@ -206,7 +206,7 @@ async fn run_parts(
 
     let store = opened.store.clone();
     store.warn_of_exposure();
-    consign_dashboard::internal::share_connections(dashboard, &store);
+    dashboard.share_connections(&store);
     before_start(&store).await;
     let has_relays = opened.outbox.is_some();
     if has_relays {
@@ -218,7 +218,7 @@ async fn run_parts(
     Box::pin(changes::watch(config, &store, role, &controls, &mut monitoring)).await?;
     monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.reloads.clone()));
     if !has_relays {
-        consign_dashboard::internal::clear_outboxes(dashboard);
+        dashboard.clear_outboxes();
         // Normally `Relays` passes each reloaded config to the dashboard.
         monitoring.spawn(reconfigure_dashboard(Arc::clone(dashboard), controls.reloads.clone()));
     }

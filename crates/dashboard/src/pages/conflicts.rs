@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use consign_core::json::Json;
-use consign_operations::internal::of_half;
+use consign_operations::lookup_errors::of_half;
 use consign_store::operators::local_time::LocalTimes;
 use consign_store::record::{ConflictFilter, ConflictRecord};
 use hyper::StatusCode;

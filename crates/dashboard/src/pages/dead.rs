@@ -15,7 +15,7 @@ use consign_operations::dead::{Letter, LetterId, Verb, find, notes_on_queues};
 use consign_operations::dead_topic::DeadTopic;
 use consign_operations::dry_run::{Outcome, try_message};
 use consign_operations::external::DeadQueue;
-use consign_operations::internal::of_half;
+use consign_operations::lookup_errors::of_half;
 use consign_store::criteria::{Count, FoundEvent, Page, Position};
 use consign_store::operators::local_time::LocalTimes;
 use hyper::StatusCode;

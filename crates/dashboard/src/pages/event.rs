@@ -11,7 +11,6 @@ use consign_core::event::EventId;
 use consign_operations::changes::crossing::ConsumerChanges;
 use consign_operations::dead::LetterId;
 use consign_operations::horizon;
-use consign_operations::internal::trace_with_links;
 use consign_operations::places::Places;
 use consign_operations::push_replay::PushReplay;
 use consign_operations::trace::Tracer;
@@ -37,7 +36,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     let id = requested_id(visit)?;
     let places = open_places(visit).await;
     let mut report =
-        trace_with_links(Tracer { places: &places, contents: visit.contents(), depth: DEPTH }, id).await;
+        Tracer { places: &places, contents: visit.contents(), depth: DEPTH }.linked_id_or_key(id).await;
     if !search::has_trace(&report, id) && report.facts.iter().all(|fact| fact.evidence == Evidence::Missing) {
         let content = html! {
             p.notice {

@@ -5,7 +5,7 @@
 //! (the search stopped before the page was full).
 
 use consign_core::route::DestinationName;
-use consign_operations::internal::of_half;
+use consign_operations::lookup_errors::of_half;
 use consign_operations::output::shortened;
 use consign_operations::reach;
 use consign_store::Outbox;

@@ -5,7 +5,7 @@
 //! page then links to the filters that can continue them.
 
 use consign_config::OutboxConfig;
-use consign_operations::internal::{of_half, trace_with_links};
+use consign_operations::lookup_errors::of_half;
 use consign_operations::trace::Tracer;
 use consign_operations::trace::readable::make_readable;
 use consign_operations::trace::report::{Evidence, Reason, Report};
@@ -40,7 +40,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     // Trace the text as an event id or a business key. A single event gets its own page.
     let places = open_places(visit).await;
     let tracer = Tracer { places: &places, contents: visit.contents(), depth: DEPTH };
-    let mut report = trace_with_links(tracer, sought).await;
+    let mut report = tracer.linked_id_or_key(sought).await;
     if let Some(first) = report.facts.first().filter(|first| is_outbox_row(first))
         && report.facts.iter().all(|fact| fact.event == first.event)
     {

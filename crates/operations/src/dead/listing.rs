@@ -16,7 +16,7 @@ use super::elsewhere;
 use super::letter::{self, Letter, LetterId};
 use crate::age;
 use crate::external::{DeadQueue, dead_queues};
-use crate::internal::{is_unavailable, of_half};
+use crate::lookup_errors::{is_unavailable, of_half};
 
 /// Maximum number of dead letters that a dry run counts.
 pub const COUNTED_MAX: u32 = 100_000;

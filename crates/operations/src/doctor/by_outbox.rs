@@ -15,7 +15,7 @@ use consign_config::topology::publish_path::check_publish_paths;
 use consign_core::finding::{Finding, Severity, counted};
 
 use super::{config_findings, consumer_findings, event_findings, growth};
-use crate::internal::is_unavailable;
+use crate::lookup_errors::is_unavailable;
 use crate::pause::places::StoredPauses;
 use crate::problems::{Assessment, RuntimeProblem};
 

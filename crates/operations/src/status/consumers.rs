@@ -15,7 +15,7 @@ use super::notes::Notes;
 use super::outboxes::{OutboxCounts, OutboxesStatus, subject};
 use crate::dead_topic::DeadTopic;
 use crate::external::{self, DeadQueue, MissingQueue};
-use crate::internal::is_failed_query;
+use crate::lookup_errors::is_failed_query;
 use crate::push;
 
 #[derive(Debug, Serialize)]

@@ -29,7 +29,7 @@ use super::waiting::{self, WaitingEventsRow};
 use super::workloads::oldest_dead;
 use crate::effects::Open;
 use crate::exclusive_order::exclusive_order_warning;
-use crate::internal::is_unavailable;
+use crate::lookup_errors::is_unavailable;
 use crate::problems::RuntimeProblem;
 use crate::push;
 

@@ -17,7 +17,7 @@ use super::notes::Notes;
 use super::{ServiceStatus, groups};
 use crate::dead::dead_letter_queues;
 use crate::external::{self, DeadQueue, NotReported};
-use crate::internal::is_failed_query;
+use crate::lookup_errors::is_failed_query;
 
 /// The unfinished messages of one consumer.
 #[derive(Debug, Default)]

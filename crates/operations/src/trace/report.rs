@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 
 use super::links::{LinkTarget, LinkedReport, RecordLink};
 use super::verdict::TraceVerdict;
-use crate::internal::is_failed_lookup;
 use crate::output::Table;
 use crate::output::wrap::wrap;
 use crate::owner::Owner;
@@ -113,6 +112,13 @@ impl Fact {
     }
 }
 
+impl Gap {
+    /// Returns whether the fact is unknown because a lookup failed.
+    pub(crate) const fn is_failed_lookup(&self) -> bool {
+        matches!(self.reason, Reason::Unavailable | Reason::TimedOut | Reason::BadSchema)
+    }
+}
+
 fn describe_step(handoff: Handoff, place: &str) -> String {
     format!("the {} at {place}", handoff.word())
 }
@@ -202,7 +208,7 @@ impl Report {
     pub fn is_done(&self) -> bool {
         !self.facts.is_empty()
             && !self.facts.iter().any(Fact::is_open)
-            && !self.unknown.iter().any(is_failed_lookup)
+            && !self.unknown.iter().any(Gap::is_failed_lookup)
     }
 
     pub fn add(&mut self, other: Self) {

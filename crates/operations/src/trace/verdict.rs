@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::report::{Evidence, Fact, Handoff, Report};
-use crate::internal::is_failed_lookup;
 
 /// What has become of an event.
 #[derive(Debug, PartialEq, Eq)]
@@ -27,7 +26,7 @@ impl<'r> TraceVerdict<'r> {
     pub fn of(report: &'r Report, event: &str) -> Self {
         let facts: Vec<&Fact> = report.facts.iter().filter(|fact| fact.event == event).collect();
         let is_unknown = facts.iter().any(|fact| fact.evidence == Evidence::Unknown)
-            || report.unknown.iter().any(|gap| gap.event == event && is_failed_lookup(gap));
+            || report.unknown.iter().any(|gap| gap.event == event && gap.is_failed_lookup());
         // A search without a match also leaves `Missing` facts, one for each table. The event exists only if some
         // fact has a time or is not open.
         let is_found = facts.iter().any(|fact| fact.at.is_some() || !fact.is_open());

@@ -5,7 +5,7 @@
 use consign_core::finding::counted;
 use consign_operations::dead::Decider;
 use consign_operations::external::DeadQueue;
-use consign_operations::internal::is_failed_query;
+use consign_operations::lookup_errors::is_failed_query;
 use consign_operations::output::{self, Exit, Table};
 use futures_util::future::join_all;
 use serde_json::{Value, json};

@@ -23,7 +23,6 @@ use consign_config::parts::{Broker, Store, running};
 use consign_config::{Config, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_dashboard::Dashboard;
-use consign_dashboard::internal as monitoring;
 use consign_operations::reconcile::continuous::baseline::record_baselines;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -101,7 +100,7 @@ impl<'b> Relays<'b> {
                     // An outbox whose config has changed already has a new relay, and must keep its metrics.
                     let removed = self.removed.remove(&name).filter(|_| !self.handles.contains_key(&name));
                     if let Some(outbox) = removed {
-                        monitoring::forget_outbox(&self.dashboard, &name);
+                        self.dashboard.forget_outbox(&name);
                         tokio::spawn(warn_of_unsent_events(name, outbox));
                     }
                 }
@@ -160,7 +159,7 @@ impl<'b> Relays<'b> {
         let config = Arc::clone(&self.config);
         let sharing = Sharing::of(&config);
         self.group.configure(sharing.names_outboxes, sharing.held_bytes);
-        monitoring::set_outboxes(&self.dashboard, &config, &self.store);
+        self.dashboard.set_outboxes(&config, &self.store);
         let mut starting = Vec::new();
         for outbox in &config.outboxes {
             if !self.handles.contains_key(&outbox.name) {
@@ -197,7 +196,7 @@ impl<'b> Relays<'b> {
         let (trigger, stop) = shutdown();
         let handle = RelayControl { outbox: opened, wakeup: spec.wakeup.clone(), reload, _shutdown: trigger };
         self.handles.insert(outbox.name.clone(), handle);
-        monitoring::report_start(&self.dashboard, &outbox.name, (!is_checked).then_some("is starting"));
+        self.dashboard.report_start(&outbox.name, (!is_checked).then_some("is starting"));
         Ok(UnstartedRelay {
             spec,
             is_checked,
@@ -298,7 +297,7 @@ async fn check_until_usable(
                 if last_logged.is_some() {
                     tracing::info!(outbox = name, "the outbox is available");
                 }
-                monitoring::report_start(dashboard, name, None);
+                dashboard.report_start(name, None);
                 return checked;
             }
             Err(error) if last_logged.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) => {
@@ -309,7 +308,7 @@ async fn check_until_usable(
                 } else {
                     "cannot start; run `consign doctor`"
                 };
-                monitoring::report_start(dashboard, name, Some(reason));
+                dashboard.report_start(name, Some(reason));
                 if is_unavailable {
                     tracing::warn!(
                         outbox = name, %error,

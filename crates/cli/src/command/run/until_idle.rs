@@ -12,7 +12,6 @@ use consign::shutdown::shutdown;
 use consign_config::Config;
 use consign_config::parts::Store;
 use consign_dashboard::Dashboard;
-use consign_dashboard::internal::{consumer_activity, listen_if_free};
 use consign_operations::age;
 use consign_operations::idle::IdleCheck;
 use consign_operations::output::config_flag::with_config_flag;
@@ -39,7 +38,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
         let (stop, shutdown) = shutdown();
         let dashboard = Arc::new(Dashboard::new(config, ProcessRole::Both.part(config), shutdown.clone()));
         let mut monitoring = JoinSet::new();
-        listen_if_free(&dashboard, &mut monitoring).await?;
+        dashboard.listen_if_free(&mut monitoring).await?;
 
         let start_check = async |store: &Store| {
             let mut check = check.lock().await;
@@ -72,7 +71,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
             let servers = if config.setup.on_start { "a broker or the database" } else { "the database" };
             return report("not idle", &[format!("{servers} did not answer")]);
         };
-        for (consumer, activity) in consumer_activity(&dashboard) {
+        for (consumer, activity) in dashboard.consumer_activity() {
             *dead_lettered.entry(consumer).or_default() += activity.dead;
         }
 
@@ -108,7 +107,7 @@ async fn until_seems_idle(check: &SharedCheck, dashboard: &Dashboard) -> u64 {
             Some(check) => check.find_unfinished_work().await.is_empty(),
             None => false,
         };
-        let is_idle = found_no_work && consumer_activity(dashboard).values().all(|it| !it.is_busy);
+        let is_idle = found_no_work && dashboard.consumer_activity().values().all(|it| !it.is_busy);
         let deliveries = count_deliveries(dashboard);
         if is_idle && deliveries_when_idle == Some(deliveries) {
             return deliveries;
@@ -120,7 +119,7 @@ async fn until_seems_idle(check: &SharedCheck, dashboard: &Dashboard) -> u64 {
 }
 
 fn count_deliveries(dashboard: &Dashboard) -> u64 {
-    consumer_activity(dashboard).values().map(|activity| activity.deliveries).sum()
+    dashboard.consumer_activity().values().map(|activity| activity.deliveries).sum()
 }
 
 fn report(summary: &str, reasons: &[String]) -> anyhow::Result<Exit> {
