@@ -9,10 +9,7 @@ const COMMIT_VARIABLE: &str = "CONSIGN_BUILD_COMMIT";
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    // Other builds omit the commit, so that committing does not recompile the binary and its tests. Cargo also
-    // reports `release` for the profiles that inherit from it.
-    let is_release = env::var("PROFILE").is_ok_and(|profile| profile == "release");
-    let commit = if is_release { from_variable().or_else(from_archive).or_else(from_git) } else { None };
+    let commit = from_variable().or_else(from_archive).or_else(from_git);
     println!("cargo::rustc-env=CONSIGN_COMMIT={}", commit.unwrap_or_default());
 }
 

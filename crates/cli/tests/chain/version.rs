@@ -30,8 +30,7 @@ fn run(program: &Path, folder: &Path, arguments: &[&str], variables: &[(&str, &s
 
 #[test]
 #[ignore = "needs git and rustc"]
-fn only_a_release_build_depends_on_the_commit() {
-    const RELEASE: (&str, &str) = ("PROFILE", "release");
+fn a_build_finds_the_commit_of_its_own_source() {
     let folder = tempfile::tempdir().unwrap();
     let script = folder.path().join("build-script");
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/build.rs");
@@ -45,18 +44,14 @@ fn only_a_release_build_depends_on_the_commit() {
         run(&script, package, &[], variables).split_once("CONSIGN_COMMIT=").unwrap().1.to_owned()
     };
 
-    assert_eq!(commit_of(&own, &[RELEASE]), "", "there is no repository");
+    assert_eq!(commit_of(&own, &[]), "", "there is no repository");
     git(&["init"]);
     git(&["-c", "user.name=a", "-c", "user.email=a@example.com", "commit", "--allow-empty", "-m", "First"]);
-    assert_eq!(commit_of(&own, &[RELEASE]), git(&["rev-parse", "HEAD"]));
-    assert!(run(&script, &own, &[], &[RELEASE]).contains(".git/refs/heads\n"));
-    assert_eq!(commit_of(&own, &[RELEASE, ("PATH", "/nonexistent")]), "", "git is not installed");
-    assert_eq!(commit_of(&own, &[RELEASE, ("CONSIGN_BUILD_COMMIT", "0a1b")]), "0a1b");
-    assert_eq!(commit_of(&vendored, &[RELEASE]), "", "the repository is another project's");
+    assert_eq!(commit_of(&own, &[]), git(&["rev-parse", "HEAD"]));
+    assert!(run(&script, &own, &[], &[]).contains(".git/refs/heads\n"));
+    assert_eq!(commit_of(&own, &[("PATH", "/nonexistent")]), "", "git is not installed");
+    assert_eq!(commit_of(&own, &[("CONSIGN_BUILD_COMMIT", "0a1b")]), "0a1b");
+    assert_eq!(commit_of(&vendored, &[]), "", "the repository is another project's");
     fs::write(vendored.join(".cargo_vcs_info.json"), r#"{"git": {"sha1": "2c3d"}}"#).unwrap();
-    assert_eq!(commit_of(&vendored, &[RELEASE]), "2c3d");
-    assert_eq!(
-        run(&script, &own, &[], &[("PROFILE", "debug")]),
-        "cargo::rerun-if-changed=build.rs\ncargo::rustc-env=CONSIGN_COMMIT="
-    );
+    assert_eq!(commit_of(&vendored, &[]), "2c3d");
 }
