@@ -54,7 +54,9 @@ impl Upgrade {
         let handler = Handler::start().await;
         handler.fix();
 
-        let config = read("consign.toml").replace("${DATABASE_URL}", &deployment.store_url());
+        // The configs of formats up to 9 may call the key `duplicates` by this other name.
+        let config = read("consign.toml").replace("second_copy =", "duplicates =");
+        let config = config.replace("${DATABASE_URL}", &deployment.store_url());
         deployment.write_config(&config.replace("${HANDLER_URL}", &handler.url));
         let tables = read(&format!("{server}.sql"));
         deployment.sql().run(&tables).await;
