@@ -29,6 +29,7 @@ mod retry;
 mod rocketmq;
 mod security;
 mod shared_queues;
+mod stored_hashes;
 mod transactions;
 mod wrong_types;
 
