@@ -23,7 +23,6 @@ mod postgres;
 mod push;
 mod rabbitmq;
 mod reload;
-mod renamed;
 mod retention;
 mod retry;
 mod rocketmq;

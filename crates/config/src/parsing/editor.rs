@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::renamed;
 use super::shape::{DeclaredKey, Shape, Shaped};
 use crate::raw::Raw;
 
@@ -31,13 +30,7 @@ fn schema(shape: &Shape) -> Value {
             json!({ "anyOf": tables.collect::<Value>() })
         }
         Shape::Table(keys) => {
-            let mut properties: Value = keys.iter().map(|key| (key.name, describe_key(key))).collect();
-            for (old, new) in renamed::KEYS {
-                if let Some(mut property) = properties.get(new).cloned() {
-                    property["description"] = format!("The old name of `{new}`.").into();
-                    properties[old] = property;
-                }
-            }
+            let properties: Value = keys.iter().map(|key| (key.name, describe_key(key))).collect();
             json!({ "type": "object", "additionalProperties": false, "properties": properties })
         }
     }

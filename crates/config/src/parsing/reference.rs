@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::renamed;
 use super::shape::{DeclaredKey, Shape, Shaped};
 use crate::raw::Raw;
 
@@ -26,7 +25,7 @@ pub fn reference_tables() -> BTreeMap<String, String> {
     tables
 }
 
-/// Returns the path of every key that a config can have, such as `outbox[].table`, including the keys' old names.
+/// Returns the path of every key that a config can have, such as `outbox[].table`.
 pub fn key_paths() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
     add_paths("", &Raw::shape(), &mut paths);
@@ -51,10 +50,7 @@ fn add_paths(path: &str, shape: &Shape, paths: &mut BTreeSet<String>) {
         }
         Shape::Table(keys) => {
             for key in keys {
-                let renamed = renamed::KEYS.into_iter().filter(|(_, new)| *new == key.name);
-                for name in renamed.map(|(old, _)| old).chain([key.name]) {
-                    add_paths(&format!("{path}.{name}"), &key.shape, paths);
-                }
+                add_paths(&format!("{path}.{}", key.name), &key.shape, paths);
             }
         }
     }

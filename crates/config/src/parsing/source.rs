@@ -12,7 +12,6 @@ use toml::de::{DeArray, DeTable, DeValue, ValueDeserializer};
 
 use super::overlay::{self, Override};
 use super::problem::{ConfigError, Place, Problem, SHOWN_MAX};
-use super::renamed;
 use super::shape::Shaped;
 use super::unknown::{self, Unknown};
 
@@ -61,7 +60,6 @@ impl<'a> ParsedText<'a> {
         let mut root = Spanned::new(span, DeValue::Table(root.into_inner()));
         let shape = T::shape();
         let mut problems = overlay::apply(&mut root, &shape, overrides, text.len());
-        renamed::apply(&mut root, &shape, text.len());
         index_positions(&root, String::new(), &mut source.places);
         for Unknown { at, key, text, is_foreign } in unknown::take(&mut root, &shape) {
             let problem = Problem { place: source.place_at(at), key, text };

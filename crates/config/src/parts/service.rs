@@ -46,7 +46,7 @@ impl Broker {
             let pauses = if config.consumes() { store.pauses(None) } else { Pauses::none() };
             let mut inbox = InboxSpec::new(inbox, consumers.collect::<anyhow::Result<_>>()?, pauses);
             inbox.filter = SharedFilter::new(filter);
-            inbox.unhandled_patience = config.inbox.stray_patience;
+            inbox.unhandled_patience = config.inbox.unhandled_patience;
             spec.inbox = Some(inbox);
         }
         Ok(spec)

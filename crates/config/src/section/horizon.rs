@@ -60,7 +60,8 @@ impl Horizon {
             let tries = pause.saturating_mul(consumer.attempts_max);
             // During a rollout, a process with an older config may not handle this consumer's types yet. It then
             // parks their messages for up to `inbox.unhandled_seconds`.
-            let unhandled = if consumer.events.is_empty() { Duration::ZERO } else { inbox.stray_patience };
+            let unhandled =
+                if consumer.events.is_empty() { Duration::ZERO } else { inbox.unhandled_patience };
             tries.saturating_add(consumer.gap_wait.unwrap_or_default()).saturating_add(unhandled)
         });
 

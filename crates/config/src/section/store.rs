@@ -59,7 +59,7 @@ pub struct InboxConfig {
     /// How far back operators may replay events.
     pub replay_horizon: Duration,
     /// How long a message that no consumer of its queue handles stays parked.
-    pub stray_patience: Duration,
+    pub unhandled_patience: Duration,
 }
 
 impl InboxConfig {
@@ -173,14 +173,14 @@ pub fn read_inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
     }
     checker.choice("inbox.purge_scope", &raw.purge_scope, &[("table", ()), ("own", ())]);
     let replay_days: u64 = checker.within("inbox.replay_horizon_days", raw.replay_horizon_days, 0..=DAYS_MAX);
-    let stray_patience =
+    let unhandled_patience =
         checker.seconds("inbox.unhandled_seconds", raw.unhandled_seconds, 0..=DAYS_MAX * 86_400);
     InboxConfig {
         table: raw.table,
         columns: raw.columns,
         retention: retention_days.map(days),
         replay_horizon: days(replay_days),
-        stray_patience,
+        unhandled_patience,
     }
 }
 

@@ -67,7 +67,7 @@ async fn all_commands_agree_about_a_queue_with_arguments_and_its_fix_satisfies_t
     run_command(&["topology", "apply"], &plain)
         .assert_stderr(1, &[r#"write arguments = { "x-max-priority" = 10 }"#]);
 
-    for fix in [", arguments = { \"x-max-priority\" = 10 }", ", external = true"] {
+    for fix in [", arguments = { \"x-max-priority\" = 10 }", ", declared_elsewhere = true"] {
         let mended = declared(fix);
         for look in looks {
             let output = run_command(look, &mended);
@@ -91,7 +91,7 @@ async fn doctor_has_no_queue_findings_for_a_service_that_only_publishes() {
     let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();
     let exchange = ExchangeDeclaration::durable("topic");
     channel.exchange_declare(&deployment.name, &exchange).await.unwrap();
-    for external in ["", ", external = true"] {
+    for external in ["", ", declared_elsewhere = true"] {
         let exchange = format!("exchange = {{ name = \"{}\"{external} }}", deployment.name);
         let route = "[[route]]\nevent_type = \"*\"\ndestination = \"main\"\n";
 

@@ -26,7 +26,7 @@ async fn failed_deliveries_are_parked_and_never_enter_the_retry_queue() {
     // Allow enough attempts for the `early` message to wait until its account exists.
     let config = format!(
         "{}[destination.main]\ntype = \"rabbitmq\"\nurl = \"{}\"\n\
-         queue = [{{ name = \"{tasks}\", type = \"classic\", external = true }}]\n\n\
+         queue = [{{ name = \"{tasks}\", type = \"classic\", declared_elsewhere = true }}]\n\n\
          [[consumer]]\nname = \"points\"\nsource = \"main\"\nqueue = \"{tasks}\"\nkey = \"order:{{order}}\"\ncompare = []\n\
          attempts_max = 10\nbind.order = {{ pointer = \"/orderId\", type = \"integer\" }}\n\
          bind.user = {{ pointer = \"/userId\", type = \"integer\" }}\n\
