@@ -116,7 +116,6 @@ enum Command {
     /// List, requeue and discard dead letters.
     Dead(command::dead::Arguments),
     /// List HTTP calls that have an unknown outcome or were executed twice.
-    #[command(alias = "effects")]
     Calls(command::effects::Arguments),
     /// Follow one event from the outbox through the broker to each consumer.
     Trace(command::trace::Arguments),

@@ -146,7 +146,7 @@ pub struct Arguments {
     #[arg(long, help_heading = HTTP, value_name = "CIDR")]
     pub allow_network: Option<String>,
     /// How an HTTP endpoint treats a duplicate request [default: harmful].
-    #[arg(long, help_heading = HTTP, value_parser = DUPLICATES, alias = "second-copy")]
+    #[arg(long, help_heading = HTTP, value_parser = DUPLICATES)]
     pub duplicates: Option<String>,
 }
 

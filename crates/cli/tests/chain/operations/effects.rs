@@ -175,7 +175,7 @@ async fn an_in_doubt_call_is_looked_up_or_left_to_an_operator(deployment: Deploy
             .to_owned()
     };
     let old_key = key();
-    assert!(run_json(&["effects", "list"], &deployment.config, 0).to_string().contains(&old_key));
+    assert!(run_json(&["calls", "list"], &deployment.config, 0).to_string().contains(&old_key));
     run_json(&["dead", "resolve", "e-1", "--done", "re_123"], &deployment.config, 0);
     run_json(&["dead", "resolve", "e-1", "--done", "re_124"], &deployment.config, 1);
     run_json(&["dead", "requeue", "e-2", "--new-effect"], &deployment.config, 0);
@@ -235,7 +235,7 @@ async fn a_call_executed_twice_is_detected_and_reported(deployment: Deployment) 
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_effect_result WHERE doubled", 1).await;
     for command in [
         &["status", "--details"][..],
-        &["effects", "list"],
+        &["calls", "list"],
         &["trace", "e-1"],
         &["reconcile", "--check", "effects:keyed"],
     ] {
