@@ -35,7 +35,8 @@ pub enum ProblemKind {
 }
 
 impl ProblemKind {
-    const ALL: [Self; 12] = [
+    /// Every kind.
+    pub const ALL: [Self; 12] = [
         Self::CannotRead,
         Self::PositionAsKey,
         Self::RejectedRows,

@@ -73,6 +73,8 @@ pub struct Status {
 /// Everything that does not belong to one outbox.
 #[derive(Debug, Default, Serialize)]
 pub struct ServiceStatus {
+    /// What running processes report, and purge cut-offs in the future. JSON has them in `runtime_problems`.
+    #[serde(skip)]
     pub problems: Vec<ProblemRow>,
     /// The changes to the config that endanger events.
     pub changes: Vec<ProblemRow>,

@@ -6,7 +6,7 @@ mod logins;
 use consign_testkit::waiting::{PATIENCE, wait_until};
 
 use crate::commands::statements_of;
-use crate::harness::command::{run_command, run_json};
+use crate::harness::command::{lists_problem, run_command, run_json};
 use crate::harness::{Broker, Child, Database, Deployment, assert_contains, environment};
 
 const EXAMPLE: &str = include_str!("../../../../examples/aws/consign.toml");
@@ -179,10 +179,9 @@ async fn a_queue_that_is_not_subscribed_is_reported_until_it_is_and_stops_no_oth
 
     deployment.until_sent(PATIENCE, 1).await;
     assert_contains(&relay.log(), &["a configured queue is not subscribed", &format!("{name}-b")]);
-    let problem = || run_json(&["status"], config, 0)["problems"][0]["code"].clone();
-    wait_until("status shows the queue", async || problem() == "queue-unbound").await;
+    wait_until("status shows the queue", async || lists_problem(config, "queue-unbound")).await;
     run_command(&["topology", "apply"], config).assert_success();
-    wait_until("the report ends", async || problem().is_null()).await;
+    wait_until("the report ends", async || !lists_problem(config, "queue-unbound")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 
 use consign_testkit::proxy::Cut;
-use serde_json::json;
 
-use crate::harness::command::{run_command, run_json, until_listed};
+use crate::harness::command::{lists_problem, run_command, until_listed, until_no_problem};
 use crate::harness::config::catch_all_config;
 use crate::harness::rabbitmq::RabbitMqClient;
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains, proxied};
@@ -86,12 +85,11 @@ async fn a_missing_queue_is_reported_until_it_is_created_and_stops_no_other() {
 
     assert_eq!(ids_in(&deployment, &rabbitmq, "audit").await, ["e-1"]);
     assert_contains(&relay.log(), &["cannot bind a configured queue", &points]);
-    let problems = || run_json(&["status"], &config, 0)["problems"].take();
-    let is_reported = async || problems()[0]["code"] == "queue-unbound";
+    let is_reported = async || lists_problem(&config, "queue-unbound");
     deployment.eventually(WAIT_LIMIT, "status shows the queue", is_reported).await;
 
     run_command(&["topology", "apply"], &config).assert_success();
-    deployment.eventually(WAIT_LIMIT, "the report ends", async || problems() == json!([])).await;
+    until_no_problem(&config).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -149,8 +149,6 @@ pub struct BlockedRow {
 pub struct FailingRoute {
     pub outbox: String,
     pub circuit: String,
-    /// The older JSON key for `circuit`.
-    way: String,
     pub destination: String,
     pub event_type: String,
     pub route_key: String,
@@ -167,8 +165,6 @@ pub struct OpenCalls {
     pub outbox: String,
     pub destination: String,
     pub in_doubt: u64,
-    /// The older JSON key for `in_doubt`.
-    doubtful: u64,
     pub doubled: u64,
 }
 
@@ -429,7 +425,6 @@ async fn read_open_calls(
             outbox: outbox.name.clone(),
             destination: name.as_str().into(),
             in_doubt: open.doubtful,
-            doubtful: open.doubtful,
             doubled: open.doubled,
         });
     }
@@ -444,11 +439,9 @@ fn failing_route(outbox: &str, stuck: Stuck) -> FailingRoute {
     // `way` is the route's destination, event type and key, separated by spaces.
     let (destination, type_and_key) = stuck.way.split_once(' ').unwrap_or_default();
     let (event_type, route_key) = type_and_key.rsplit_once(' ').unwrap_or_default();
-    let circuit = stuck.way.replace(SPACE_IN_ROUTE_KEY, " ");
     FailingRoute {
         outbox: outbox.into(),
-        way: circuit.clone(),
-        circuit,
+        circuit: stuck.way.replace(SPACE_IN_ROUTE_KEY, " "),
         destination: destination.into(),
         event_type: event_type.into(),
         route_key: route_key.replace(SPACE_IN_ROUTE_KEY, " "),

@@ -100,8 +100,8 @@ async fn a_full_server_stops_a_consumer_only_if_its_connection_breaks(database: 
 
         let status = run_command(&["status", "--json"], &operator).json();
         let problem =
-            status["problems"].as_array()?.iter().find(|it| it["code"] == "consumer-cannot-read")?;
-        Some(problem["error"].as_str()?.to_owned())
+            status["runtime_problems"].as_array()?.iter().find(|it| it["code"] == "consumer-cannot-read")?;
+        Some(problem["text"].as_str()?.to_owned())
     };
     let problem = poll(DEADLINE, Duration::from_secs(1), find_problem).await;
     assert_contains(

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use consign_core::problem::ProblemKind;
 use consign_testkit::process::isolated;
 use consign_testkit::waiting::poll;
 use serde_json::Value;
@@ -147,22 +148,15 @@ pub fn doctor_finding(config: &Path, code: &str) -> Option<Value> {
     findings.find(|finding| finding["code"] == code && finding["severity"] != "fine").cloned()
 }
 
-/// Waits until `status` shows a problem of a running process with this code, and returns its text.
+/// Waits until `status` shows a problem with this code, and returns its text.
 pub async fn until_problem(config: &Path, code: &str) -> String {
-    let find = async || {
-        // The cause of the problem may also fail a lookup of `status`, so its exit code does not matter.
-        let status = run_command(&["status", "--json"], config).json();
-        let problem = status["problems"].as_array()?.iter().find(|problem| problem["code"] == code)?;
-        Some(problem["error"].as_str()?.to_owned())
-    };
-    poll(2 * WAIT_LIMIT, Duration::from_secs(1), find)
-        .await
-        .unwrap_or_else(|| panic!("status does not show {code}"))
+    until_listed(config, code).await["text"].as_str().unwrap().to_owned()
 }
 
 /// Waits until the list of all problems in `status` has one with this code, and returns it.
 pub async fn until_listed(config: &Path, code: &str) -> Value {
     let find = async || {
+        // The cause of the problem may also fail a lookup of `status`, so its exit code does not matter.
         let status = run_command(&["status", "--json"], config).json();
         status["runtime_problems"].as_array()?.iter().find(|problem| problem["code"] == code).cloned()
     };
@@ -171,10 +165,20 @@ pub async fn until_listed(config: &Path, code: &str) -> Value {
         .unwrap_or_else(|| panic!("status does not list {code}"))
 }
 
+/// Returns whether `status`, which must succeed, lists a problem with this code.
+pub fn lists_problem(config: &Path, code: &str) -> bool {
+    let status = run_json(&["status"], config, 0);
+    status["runtime_problems"].as_array().unwrap().iter().any(|problem| problem["code"] == code)
+}
+
 /// Waits until `status` shows no problem of a running process.
 pub async fn until_no_problem(config: &Path) {
+    let is_of_process = |problem: &Value| ProblemKind::ALL.iter().any(|kind| problem["code"] == kind.code());
     let is_clear = async || {
-        run_command(&["status", "--json"], config).json()["problems"].as_array()?.is_empty().then_some(())
+        let status = run_command(&["status", "--json"], config).json();
+        // Without the service's part, such as `pauses`, the reports of processes were not read.
+        status.get("pauses")?;
+        (!status["runtime_problems"].as_array()?.iter().any(is_of_process)).then_some(())
     };
     poll(2 * WAIT_LIMIT, Duration::from_secs(1), is_clear).await.expect("status still shows a problem");
 }

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use super::direct_pushes::pushing;
 use super::pushes::Handler;
 use crate::harness::child::drain;
-use crate::harness::command::{doctor_finding, run_command, run_json, set_up};
+use crate::harness::command::{doctor_finding, lists_problem, run_command, set_up};
 use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 
@@ -108,7 +108,7 @@ async fn a_future_cutoff_is_reported_and_can_be_overruled(deployment: Deployment
     let config = &deployment.config;
     purge(&deployment, "points-award").await;
     move_cutoffs_ahead(&deployment).await;
-    assert_eq!(run_json(&["status"], config, 0)["problems"][0]["code"], CODE);
+    assert!(lists_problem(config, CODE));
     let _program = Child::start("run", config, &[]);
     deployment.insert_payment("e-1", 1, 7, 100).await;
     deployment.until(WAIT_LIMIT, DEAD, 1).await;

@@ -4,7 +4,7 @@ use consign_testkit::proxy::Cut;
 use consign_testkit::waiting::wait_until;
 use serde_json::json;
 
-use crate::harness::command::{doctor_finding, run_command, run_json, set_up, until_listed, until_problem};
+use crate::harness::command::{doctor_finding, run_command, run_json, set_up, until_listed};
 use crate::harness::config::base_config;
 use crate::harness::rabbitmq::{RabbitMqClient, connect};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
@@ -241,7 +241,8 @@ async fn a_deleted_queue_is_one_problem() {
 
     let connection = connect(deployment.broker).await;
     connection.open_channel().await.unwrap().queue_delete(queue, false, false).await.unwrap();
-    until_problem(config, "consumer-cannot-read").await;
+    let problems = "SELECT COUNT(*) FROM consign_process WHERE subject LIKE '%consumer-cannot-read %'";
+    deployment.until(WAIT_LIMIT, problems, 1).await;
     let reports = "SELECT COUNT(*) FROM consign_process WHERE facts LIKE '%queue of points: does not exist%'";
     deployment.until(WAIT_LIMIT, reports, 1).await;
 
