@@ -11,7 +11,7 @@ use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
 use consign_store::retention::OnSent;
 
 use crate::checker::{Checker, Named};
-use crate::connection::database::{Database, Location};
+use crate::connection::database::Database;
 use crate::connection::server::{inherit_from_store, server_url};
 use crate::parts::store::servers::login_key;
 use crate::raw::{RawOutbox, Word};
@@ -265,23 +265,23 @@ fn database(
     };
 
     let home = &store?.database;
-    let database = match (Location::of(home), checker.sqlite_path(&url)) {
-        (Location::File { .. }, Some(path)) => {
+    let database = match (home, checker.sqlite_path(&url)) {
+        (Database::Sqlite { .. }, Some(path)) => {
             if aws_iam_region.is_some() {
                 checker.reject(&format!("{key}.aws_iam_region"), "does not apply to sqlite: remove it");
             }
             Some(sqlite_file(checker, &format!("{key}.url"), &path)?)
         }
-        (Location::Server { url: home, time_zone }, None) => {
+        (Database::Server { url: home, time_zone }, None) => {
             let mut url = server_url(checker, key, &url, password_file, &store?.tls)?;
             inherit_from_store(&mut url, home);
             if let Some(region) = aws_iam_region {
                 crate::connection::iam::log_in_to_rds(checker, key, &mut url, &store?.tls, region);
             }
             (url.is_postgres() == home.is_postgres())
-                .then(|| Database::server(url, time_zone.map(str::to_owned)))
+                .then(|| Database::Server { url, time_zone: time_zone.clone() })
         }
-        (Location::File { .. }, None) | (Location::Server { .. }, Some(_)) => None,
+        (Database::Sqlite { .. }, None) | (Database::Server { .. }, Some(_)) => None,
     };
 
     let Some(database) = database else {

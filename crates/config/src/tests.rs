@@ -134,7 +134,7 @@ fn a_store_alone_is_a_config_with_every_default() {
 fn every_section_is_loaded() {
     let config = read(WHOLE).unwrap();
 
-    let Database::MySql { url, time_zone, .. } = &config.store.database else { panic!("not MySQL") };
+    let Database::Server { url, time_zone, .. } = &config.store.database else { panic!("not a server") };
     assert_eq!(url.expose(), "mysql://app:s3cr3t%40@db.example:3306/points");
     assert_eq!(time_zone.as_deref(), Some("+09:00"));
     let points = DestinationName::new("points");

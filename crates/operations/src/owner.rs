@@ -3,7 +3,6 @@
 //! Each database numbers its dead letters and conflicts from 1, so an id means nothing without its owner. A command
 //! about another service's record therefore gets that service's `--config`.
 
-use consign_config::connection::database::Location;
 use consign_config::internal::other_config_file;
 use consign_config::{Config, Database, Environment};
 use consign_core::printed::shell_option;
@@ -87,13 +86,13 @@ fn is_file_sufficient(config: &Config, service: &str) -> bool {
 
 /// Ignores the accounts, because `[database.NAME]` usually has one that can only read.
 fn is_same_database(one: &Database, other: &Database) -> bool {
-    match (Location::of(one), Location::of(other)) {
-        (Location::Server { url: one, .. }, Location::Server { url: other, .. }) => {
+    match (one, other) {
+        (Database::Server { url: one, .. }, Database::Server { url: other, .. }) => {
             (&one.host, one.port, &one.path) == (&other.host, other.port, &other.path)
         }
-        (Location::File { path: one }, Location::File { path: other }) => one == other,
-        (Location::Server { .. }, Location::File { .. })
-        | (Location::File { .. }, Location::Server { .. }) => false,
+        (Database::Sqlite { path: one }, Database::Sqlite { path: other }) => one == other,
+        (Database::Server { .. }, Database::Sqlite { .. })
+        | (Database::Sqlite { .. }, Database::Server { .. }) => false,
     }
 }
 

@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use consign_broker::envelope;
 pub use consign_config::QueueInfo;
-use consign_config::connection::database::Location;
 use consign_config::internal::{Sharing, applied};
 use consign_config::parts::store::connect::OutboxReader;
 use consign_config::{
@@ -292,11 +291,11 @@ pub(crate) fn load_other_services(config: &Config) -> BTreeMap<String, Answer<Ar
 /// Returns an environment variable whose value is the URL of `database`. Another service's config is expanded with our
 /// variables, so its `${DATABASE_URL}` would silently name our database.
 fn variable_holding(database: &Database) -> Option<String> {
-    let is_its_url = |value: &str| match Location::of(database) {
-        Location::Server { url, .. } => ConnectionUrl::parse(value, |_| None).is_ok_and(|it| {
+    let is_its_url = |value: &str| match database {
+        Database::Server { url, .. } => ConnectionUrl::parse(value, |_| None).is_ok_and(|it| {
             (&it.scheme, &it.host, it.port, &it.path) == (&url.scheme, &url.host, url.port, &url.path)
         }),
-        Location::File { path } => value
+        Database::Sqlite { path } => value
             .strip_prefix("sqlite:")
             .is_some_and(|file| path.ends_with(file.trim_start_matches(['.', '/']))),
     };

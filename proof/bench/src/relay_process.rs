@@ -4,9 +4,8 @@ use std::fmt::Write;
 use std::process::Stdio;
 
 use anyhow::{Context, bail, ensure};
-use consign_config::Config;
-use consign_config::connection::database::Location;
 use consign_config::scratch::Scratch;
+use consign_config::{Config, Database};
 use tokio::process::{Child, Command};
 
 use crate::queue::Queue;
@@ -99,11 +98,11 @@ pub fn program(
 /// Builds the command `consign <name>` for the configured store. URLs are passed in the environment because
 /// they may contain passwords.
 pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(Command, tempfile::TempDir)> {
-    let (url, secret, time_zone) = match Location::of(&config.store.database) {
-        Location::Server { url, time_zone } => {
-            ("${CONSIGN_BENCH_STORE_URL}".into(), url.expose(), time_zone.map(str::to_owned))
+    let (url, secret, time_zone) = match &config.store.database {
+        Database::Server { url, time_zone } => {
+            ("${CONSIGN_BENCH_STORE_URL}".into(), url.expose(), time_zone.clone())
         }
-        Location::File { path } => (format!("sqlite:{}", path.display()), String::new(), None),
+        Database::Sqlite { path } => (format!("sqlite:{}", path.display()), String::new(), None),
     };
     let mut text = format!("[store]\nurl = {}\n", toml::Value::String(url));
     if let Some(time_zone) = time_zone {

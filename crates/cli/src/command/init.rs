@@ -35,7 +35,7 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
-use consign_config::connection::database::Location;
+use consign_config::Database;
 use consign_config::{Config, StoreConfig, parts};
 use consign_operations::output::{self, Exit, Table};
 use serde_json::json;
@@ -160,14 +160,14 @@ async fn connect(draft: &mut Draft, arguments: &Arguments, url: &str) -> anyhow:
     let ambiguous = findings.iter().filter(|finding| finding.code == "sqlite-path-absolute");
     draft.notes.extend(ambiguous.map(|finding| format!("{}: {}.", finding.text, finding.fix)));
 
-    let (name, database) = match Location::of(&store.database) {
+    let (name, database) = match &store.database {
         // Opening a SQLite file must not create it.
-        Location::File { path } if !path.exists() => {
+        Database::Sqlite { path } if !path.exists() => {
             ensure!(folder(path).is_dir(), "the directory of {} does not exist: create it", path.display());
             (stem(path), None)
         }
-        Location::File { path } => (stem(path), Some(parts::open_to_look(&store, None).await?)),
-        Location::Server { url, .. } => {
+        Database::Sqlite { path } => (stem(path), Some(parts::open_to_look(&store, None).await?)),
+        Database::Server { url, .. } => {
             let opened = parts::open_to_look(&store, None).await.map_err(|error| {
                 // A server that has reported its version has accepted the login.
                 if !consign_store::driver::version::outdated_servers().is_empty() {

@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use super::store::{self, StoreConfig};
 use crate::Config;
 use crate::checker::{Checker, Environment, Owner};
-use crate::connection::database::Location;
+use crate::connection::database::Database;
 use crate::connection::server::{Tls, add_postgres_keys};
 use crate::parsing::overlay::Override;
 use crate::parsing::text;
@@ -32,9 +32,9 @@ impl Neighbour {
         let text = text::read(file, text::Limit::CONFIG).map_err(|problem| anyhow!("{shown} {problem}"))?;
         // The file may have no `store.url`, and rely on that service's DATABASE_URL. This process's variable names
         // another database, so the URL of `[database.NAME]` takes its place.
-        let url = self.store.as_ref().map(|store| match Location::of(&store.database) {
-            Location::Server { url, .. } => url.expose(),
-            Location::File { path } => format!("sqlite:{}", path.display()),
+        let url = self.store.as_ref().map(|store| match &store.database {
+            Database::Server { url, .. } => url.expose(),
+            Database::Sqlite { path } => format!("sqlite:{}", path.display()),
         });
         let overrides = url.map(Override::default_store);
         let config = Config::read_as(

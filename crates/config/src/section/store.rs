@@ -141,7 +141,7 @@ pub fn server(
         checker.reject(&format!("{section}.time_zone"), text);
     }
     let url = server_url(checker, section, url, password_file, tls)?;
-    Some(Database::server(url, time_zone))
+    Some(Database::Server { url, time_zone })
 }
 
 /// Accepts an offset in MySQL's range, or text that looks like a zone name.

@@ -1,12 +1,11 @@
 //! Overrides, placeholders and password files.
 
 use super::*;
-use crate::connection::database::Location;
 
 fn database_url(config: &Config) -> String {
-    match Location::of(&config.store.database) {
-        Location::Server { url, .. } => url.expose(),
-        Location::File { path } => path.display().to_string(),
+    match &config.store.database {
+        Database::Server { url, .. } => url.expose(),
+        Database::Sqlite { path } => path.display().to_string(),
     }
 }
 

@@ -532,7 +532,7 @@ fn an_outbox_with_its_own_url_needs_the_same_engine_and_a_distinct_table() {
     let config = read(&apart).unwrap();
 
     let places = config.outboxes.iter().map(|outbox| match &outbox.database {
-        Some(Database::MySql { url, time_zone, .. }) => Some((url.host.as_str(), time_zone.as_deref())),
+        Some(Database::Server { url, time_zone, .. }) => Some((url.host.as_str(), time_zone.as_deref())),
         Some(Database::Sqlite { .. }) => panic!("not MySQL"),
         None => None,
     });

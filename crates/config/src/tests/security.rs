@@ -66,7 +66,7 @@ fn tls_settings_are_added_to_every_database_url() {
     }
     let elsewhere = store(&format!("{url}\ntls = \"verified\"\n[[outbox]]\nurl = \"mysql://far/x\""));
     let config = read(&elsewhere).unwrap();
-    let Some(Database::MySql { url, .. }) = &config.outboxes[0].database else { panic!("elsewhere") };
+    let Some(Database::Server { url, .. }) = &config.outboxes[0].database else { panic!("elsewhere") };
     assert_eq!(
         (url.expose().as_str(), config.store.tls != Tls::AsUrl),
         ("mysql://far/x?ssl-mode=verify_identity", true)

@@ -5,8 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_config::connection::database::Location;
-use consign_config::{Config, OutboxConfig};
+use consign_config::{Config, Database, OutboxConfig};
 use serde::{Deserialize, Serialize};
 
 /// The outboxes by their [`address`]. Stored as JSON, in the consumers' history.
@@ -73,13 +72,13 @@ fn by_address(config: &Config) -> impl Iterator<Item = (String, &OutboxConfig)> 
 /// Identifies an outbox without its name: by its table, and by its database unless that is the one of `[store]`.
 fn address(outbox: &OutboxConfig) -> String {
     let table = &outbox.table;
-    match outbox.database.as_ref().map(Location::of) {
+    match &outbox.database {
         None => table.clone(),
-        Some(Location::File { path }) => {
-            let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+        Some(Database::Sqlite { path }) => {
+            let path = path.canonicalize().unwrap_or_else(|_| path.clone());
             format!("{table} in {}", path.display())
         }
-        Some(Location::Server { url, .. }) => {
+        Some(Database::Server { url, .. }) => {
             let port = url.port.unwrap_or_default();
             let database = url.path.as_deref().unwrap_or_default();
             let schema = url.parameter("schema").or(url.parameter("currentSchema")).unwrap_or_default();

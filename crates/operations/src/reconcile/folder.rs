@@ -9,8 +9,7 @@ use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use consign_config::Config;
-use consign_config::connection::database::Location;
+use consign_config::{Config, Database};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -39,11 +38,11 @@ pub struct LineReader {
 impl WorkFolder {
     /// Creates and locks the folder.
     pub fn take(config: &Config) -> anyhow::Result<Self> {
-        let database = match Location::of(&config.store.database) {
-            Location::File { path } => digest(&fs::canonicalize(path).ok()),
+        let database = match &config.store.database {
+            Database::Sqlite { path } => digest(&fs::canonicalize(path).ok()),
             // Services may share a PostgreSQL database, each with its own schema in the query.
-            Location::Server { url, .. } if url.is_postgres() => digest(&(url.to_string(), &url.query)),
-            Location::Server { url, .. } => digest(&url.to_string()),
+            Database::Server { url, .. } if url.is_postgres() => digest(&(url.to_string(), &url.query)),
+            Database::Server { url, .. } => digest(&url.to_string()),
         };
         let parent = config.reconcile.work_folder.clone().unwrap_or_else(std::env::temp_dir);
 

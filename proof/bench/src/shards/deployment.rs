@@ -153,7 +153,7 @@ impl<'s> Deployment<'s> {
             self.sections,
         );
         let mut config = self.server.config.clone();
-        config.store.database = Database::server(self.store_url.clone(), None);
+        config.store.database = Database::Server { url: self.store_url.clone(), time_zone: None };
         let (mut command, folder) = on_store(name, &config, &sections)?;
         if self.layout == Layout::DatabasePerOutbox {
             let variable = |number| (format!("{URL_VARIABLE}{number}"), self.server.url(number).expose());

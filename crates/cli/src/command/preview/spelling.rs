@@ -3,7 +3,6 @@
 //! none.
 
 use consign_config::Database;
-use consign_config::connection::database::Location;
 use consign_store::introspection::{Column, ColumnKind};
 
 /// The reserved words that are likely as names of an outbox's columns.
@@ -25,10 +24,10 @@ pub fn literal(text: &str) -> Option<String> {
 
 impl Spelling {
     pub fn of(database: &Database) -> Self {
-        match Location::of(database) {
-            Location::File { .. } => Self::Sqlite,
-            Location::Server { url, .. } if url.is_postgres() => Self::Postgres,
-            Location::Server { .. } => Self::MySql,
+        match database {
+            Database::Sqlite { .. } => Self::Sqlite,
+            Database::Server { url, .. } if url.is_postgres() => Self::Postgres,
+            Database::Server { .. } => Self::MySql,
         }
     }
 

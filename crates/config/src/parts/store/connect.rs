@@ -17,7 +17,6 @@ use consign_store::{Outbox, mysql, postgres, sqlite};
 
 use super::servers::login_key;
 use super::{Shard, Store, operator_outbox, outbox_to_look};
-use crate::connection::database::Location;
 use crate::{Config, ConnectionUrl, Database, OutboxConfig, Secret, StoreConfig, Tls, Written};
 
 /// Which databases must be reachable when a store is opened.
@@ -36,12 +35,12 @@ pub async fn open_to_look(
 ) -> anyhow::Result<consign_store::Database> {
     let elsewhere = outbox.and_then(|outbox| outbox.database.as_ref());
     let database = elsewhere.unwrap_or(&store.database);
-    match Location::of(database) {
-        Location::File { path } => {
+    match database {
+        Database::Sqlite { path } => {
             let file = sqlite::Database::open_to_look(path).await;
             Ok(file.with_context(|| format!("cannot open {}", path.display()))?.into())
         }
-        Location::Server { .. } => open(database, store, Reach::Home).await,
+        Database::Server { .. } => open(database, store, Reach::Home).await,
     }
 }
 
@@ -160,11 +159,11 @@ async fn open(
         load_first_token(password).await?;
     }
 
-    match Location::of(database) {
-        Location::Server { url, time_zone } if url.is_postgres() => {
+    match database {
+        Database::Server { url, time_zone } if url.is_postgres() => {
             let mut options = postgres::Options::new(url.expose());
             options.password = url.client_password();
-            options.time_zone = time_zone.map(str::to_owned);
+            options.time_zone.clone_from(time_zone);
             if store.tls == Tls::Off {
                 options.encryption = postgres::Encryption::Off;
             }
@@ -177,10 +176,10 @@ async fn open(
             }
             Ok(server.into())
         }
-        Location::Server { url, time_zone } => {
+        Database::Server { url, time_zone } => {
             let mut options = mysql::Options::new(driver_url(url));
             options.password = url.client_password();
-            options.time_zone = time_zone.map(str::to_owned);
+            options.time_zone.clone_from(time_zone);
             if store.tls == Tls::Off {
                 options.encryption = mysql::Encryption::Off;
             }
@@ -193,7 +192,7 @@ async fn open(
             }
             Ok(server.into())
         }
-        Location::File { path } => {
+        Database::Sqlite { path } => {
             let file = sqlite::Database::open(path, sqlite::Creation::IfMissing).await;
             Ok(file.with_context(|| format!("cannot open {}", path.display()))?.into())
         }
