@@ -104,7 +104,6 @@ pub trait Inspector: Send + Sync {
 
 /// A consumer group's place in one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GroupOffsets {
     /// A name that is unique within the topic.
     pub partition: String,
@@ -124,7 +123,6 @@ pub trait DepthCounter: Send + Sync {
 
 /// The backlog of one queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Depth {
     /// Number of messages waiting for delivery.
     pub messages: u64,
@@ -147,7 +145,6 @@ pub const CONSUMERS_UNKNOWN: u32 = u32::MAX;
 
 /// The result of looking for an event in a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Lookup {
     /// Only the numbers of waiting messages and connected consumers.
     Depth { messages: u32, consumers: u32 },

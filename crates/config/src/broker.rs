@@ -19,7 +19,6 @@ use crate::parsing::source::ParsedText;
 
 pub mod embedded;
 pub mod http;
-mod inspection;
 mod interface;
 mod internals;
 #[cfg(feature = "kafka")]
@@ -44,7 +43,6 @@ pub mod sqs {
     pub mod keys;
 }
 
-pub use inspection::{Counter, QueueDepth, QueueInfo};
 pub use interface::{At, BrokerConfig, Destinations, NeededSetting, Reach, Reader, Reads, Target, Work};
 pub(crate) use internals::BrokerInternals;
 use route_target::RouteTarget;

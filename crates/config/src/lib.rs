@@ -50,7 +50,7 @@ pub use broker::embedded::EmbeddedConfig;
 pub use broker::kafka::KafkaConfig;
 pub use broker::rabbitmq::RabbitMqConfig;
 pub use broker::rocketmq::{GroupConfig, RocketMqConfig};
-pub use broker::{At, BrokerConfig, DestinationConfig, NeededSetting, QueueInfo, Reach, Reads};
+pub use broker::{At, BrokerConfig, DestinationConfig, NeededSetting, Reach, Reads};
 pub use checker::Environment;
 pub use connection::database::Database;
 pub use connection::secret::Secret;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use consign::adapters::{AnyBroker, AnyDestination, Reader};
 use consign::clock::ProcessClock;
+use consign_broker::admin::DepthCounter;
 use consign_core::route::DestinationName;
 use consign_store::Outbox;
 
@@ -23,7 +24,6 @@ pub mod store;
 pub use crate::broker::embedded::open::{QUEUE_FILE, open_file, open_queues};
 pub use crate::broker::rabbitmq::connect_options;
 pub use crate::broker::rocketmq::connect as rocketmq;
-pub use crate::broker::{Counter, QueueDepth};
 pub use filter::AnyFilter;
 pub use providers::Providers;
 pub use service::{consumer_settings, relay_options};
@@ -120,7 +120,7 @@ impl Broker {
         &self,
         config: &Config,
         name: &DestinationName,
-    ) -> anyhow::Result<Option<Box<dyn Counter>>> {
+    ) -> anyhow::Result<Option<Box<dyn DepthCounter>>> {
         let both = config.destinations.get(name).zip(self.brokers.get(name));
         both.map_or(Ok(None), |(destination, opened)| destination.counter(opened))
     }

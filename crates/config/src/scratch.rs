@@ -7,6 +7,7 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use consign::adapters::AnyBroker;
+use consign_broker::admin::DepthCounter;
 
 use crate::{At, Config, DestinationConfig, Environment, TlsFiles};
 
@@ -45,7 +46,7 @@ impl Scratch {
     }
 
     /// Returns a client that counts the waiting messages.
-    pub async fn counter(&self) -> anyhow::Result<Box<dyn crate::broker::Counter>> {
+    pub async fn counter(&self) -> anyhow::Result<Box<dyn DepthCounter>> {
         let opened = self.open().await?;
         let counter = self.with(|destination, _| Box::pin(std::future::ready(destination.counter(&opened))));
         counter.await?.context("the broker does not count messages")

@@ -76,7 +76,7 @@ pub fn poll_external_queues(
                     let is_missing = match (&offsets, &mut counter) {
                         (Ok(Some(offsets)), _) => Some(offsets.is_empty()),
                         (Ok(None), Some(counter)) => {
-                            counter.count(&consumer.queue).await.ok().map(|depth| depth.is_none())
+                            counter.read_depth(&consumer.queue).await.ok().map(|depth| depth.is_none())
                         }
                         (Ok(None), None) | (Err(_), _) => None,
                     };

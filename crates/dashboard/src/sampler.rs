@@ -20,8 +20,9 @@ use consign::metrics::catalog::{
 };
 use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
+use consign_broker::admin::DepthCounter;
 use consign_broker::admin::QueueRefusal;
-use consign_config::parts::{Broker, Counter};
+use consign_config::parts::Broker;
 use consign_config::{Config, ConsumerConfig, OutboxConfig, unhandled_name};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
@@ -111,7 +112,7 @@ enum GaugeQuery {
     /// Counts the dead letters, conflicts and parked messages of the named consumers.
     Open(Inbox, Vec<String>, Arc<Config>),
     /// Asks a broker about the queues of these consumers. The set has the queues that it last refused to count.
-    Queues(Box<dyn Counter>, Vec<ConsumerConfig>, BTreeSet<String>),
+    Queues(Box<dyn DepthCounter>, Vec<ConsumerConfig>, BTreeSet<String>),
 }
 
 /// Why a query failed. Only `Unavailable` counts as an outage.
@@ -300,7 +301,7 @@ pub fn poll_other_queues(
                     let started = Instant::now();
                     let mut is_available = true;
                     for (gauges, queue, due) in queues.iter_mut().filter(|(.., due)| *due <= started) {
-                        let counted = match counter.count(queue).await {
+                        let counted = match counter.read_depth(queue).await {
                             Err(error) if error.is::<QueueRefusal>() => Ok(None),
                             counted => counted,
                         };
@@ -480,7 +481,7 @@ impl GaugeQuery {
                 refused.clear();
                 let mut numbers = Vec::new();
                 for ConsumerConfig { queue, .. } in &*consumers {
-                    let counted = match timeout(BROKER_TIMEOUT, counter.count(queue)).await {
+                    let counted = match timeout(BROKER_TIMEOUT, counter.read_depth(queue)).await {
                         Ok(Ok(counted)) => counted,
                         Ok(Err(error)) if error.is::<QueueRefusal>() => {
                             refused.insert(queue.clone());

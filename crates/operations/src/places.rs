@@ -13,8 +13,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_broker::admin::Lookup;
 use consign_broker::envelope;
-pub use consign_config::QueueInfo;
 use consign_config::internal::{Sharing, applied};
 use consign_config::parts::store::connect::OutboxReader;
 use consign_config::{
@@ -368,20 +368,20 @@ impl Receiver {
     }
 
     /// Looks up whether the consumer's group has passed a record.
-    pub async fn progress(&self, position: Position) -> Answer<QueueInfo> {
+    pub async fn progress(&self, position: Position) -> Answer<Lookup> {
         let is_passed = match self.config.destinations.get(&self.consumer.source) {
             Some(source) => query(source.has_passed(&self.consumer.queue, position)).await?,
             None => false,
         };
         let queue = position.partition.unsigned_abs();
         let offset = position.offset.unsigned_abs();
-        Ok(QueueInfo::Stored { unit: "partition", queue, offset, is_passed })
+        Ok(Lookup::Stored { unit: "partition", queue, offset, is_passed })
     }
 
     /// Looks for an event in the consumer's queue.
-    pub async fn queue(&self, event_id: &str, timeout: Duration) -> Answer<QueueInfo> {
+    pub async fn queue(&self, event_id: &str, timeout: Duration) -> Answer<Lookup> {
         let Some(source) = self.config.destinations.get(&self.consumer.source) else {
-            return Ok(QueueInfo::Unknown("the consumer's source is not in the config"));
+            return Ok(Lookup::Unknown("the consumer's source is not in the config"));
         };
         query_within(timeout, source.find(&self.consumer.queue, event_id)).await
     }

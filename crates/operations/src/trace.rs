@@ -14,6 +14,7 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
+use consign_broker::admin::Lookup;
 use consign_config::Config;
 use consign_config::internal::keeps_records;
 use consign_core::delivery::Position;
@@ -28,7 +29,7 @@ use futures_util::future::join_all;
 
 use crate::external::DeadQueue;
 use crate::places::outbox_header;
-use crate::places::{Answer, Places, QueueInfo, Receiver, Sender, query, query_within};
+use crate::places::{Answer, Places, Receiver, Sender, query, query_within};
 use crate::reach::{self, Reach};
 use crate::reconcile::records::KEEPS_NO_RECORDS;
 
@@ -378,7 +379,7 @@ async fn trace_consumer(
     (report, None)
 }
 
-async fn look_in_queue(receiver: &Receiver, event_id: &str, position: Option<Position>) -> Answer<QueueInfo> {
+async fn look_in_queue(receiver: &Receiver, event_id: &str, position: Option<Position>) -> Answer<Lookup> {
     match position {
         Some(position) => receiver.progress(position).await,
         None => receiver.queue(event_id, lookup::trace_timeout()).await,

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::time::{Duration, SystemTime};
 
 use consign::adapters::AnyBroker;
-use consign_broker::admin::{BrokerAdmin, Inspector};
+use consign_broker::admin::{BrokerAdmin, DepthCounter, Inspector, Lookup};
 use consign_core::delivery::Position;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
@@ -14,7 +14,6 @@ use consign_store::SourceTable;
 use consign_store::introspection::Column;
 
 use super::DestinationConfig;
-use super::inspection::{AdapterCounter, Counter, NOT_SEARCHABLE, QueueInfo};
 use crate::Config;
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
@@ -181,9 +180,8 @@ pub trait BrokerConfig: Send + Sync + 'static {
     }
 
     /// Returns a client that polls the depth of queues, if the broker reports it. `opened` comes from `open`.
-    fn counter(&self, _opened: &AnyBroker) -> anyhow::Result<Option<Box<dyn Counter>>> {
-        let Some(inspector) = self.create_inspector()? else { return Ok(None) };
-        Ok(inspector.create_counter().map(|counter| Box::new(AdapterCounter(counter)) as Box<dyn Counter>))
+    fn counter(&self, _opened: &AnyBroker) -> anyhow::Result<Option<Box<dyn DepthCounter>>> {
+        Ok(self.create_inspector()?.and_then(|inspector| inspector.create_counter()))
     }
 
     /// Returns this destination's entries for `queues` in `consign status`.
@@ -195,10 +193,12 @@ pub trait BrokerConfig: Send + Sync + 'static {
     }
 
     /// Looks for an event in a queue, without consuming it.
-    fn find<'a>(&'a self, queue: &'a str, event_id: &'a str) -> Work<'a, QueueInfo> {
+    fn find<'a>(&'a self, queue: &'a str, event_id: &'a str) -> Work<'a, Lookup> {
         Box::pin(async move {
-            let Some(inspector) = self.create_inspector()? else { return Ok(NOT_SEARCHABLE) };
-            Ok(inspector.find_event(queue, event_id).await?.into())
+            let Some(inspector) = self.create_inspector()? else {
+                return Ok(Lookup::Unknown("this type of destination cannot be searched"));
+            };
+            inspector.find_event(queue, event_id).await
         })
     }
 

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use consign_broker::admin::Lookup;
 use consign_broker::embedded::Look;
 use consign_core::declared::DeclaredComparison;
 use consign_core::operation::{Comparison, Operation, StoredMarker};
@@ -40,7 +41,7 @@ use super::{Reconciler, key};
 use crate::external::DeadQueue;
 use crate::owner::Owner;
 use crate::places::outbox_header;
-use crate::places::{QueueInfo, Receiver, Sender};
+use crate::places::{Receiver, Sender};
 use crate::reach::{self, Reach};
 use crate::trace::judge::{ConsumerState, PARTLY_APPLIED, state_of};
 
@@ -534,16 +535,16 @@ pub async fn may_be_queued(receiver: &Receiver, event_id: &str) -> Option<String
     let queue = &receiver.consumer.queue;
     match receiver.queue(event_id, lookup::timeout()).await {
         Ok(
-            QueueInfo::Depth { messages: 0, .. }
-            | QueueInfo::Searched(Look { messages: 0, .. })
-            | QueueInfo::Stored { is_passed: true, .. }
-            | QueueInfo::Lag(0)
-            | QueueInfo::Unknown(_),
+            Lookup::Depth { messages: 0, .. }
+            | Lookup::Searched(Look { messages: 0, .. })
+            | Lookup::Stored { is_passed: true, .. }
+            | Lookup::Lag(0)
+            | Lookup::Unknown(_),
         ) => None,
-        Ok(
-            QueueInfo::Depth { .. } | QueueInfo::Lag(_) | QueueInfo::Searched(_) | QueueInfo::Stored { .. },
-        ) => Some(format!("the message may still be waiting in queue {queue}")),
-        Ok(QueueInfo::Hidden) => {
+        Ok(Lookup::Depth { .. } | Lookup::Lag(_) | Lookup::Searched(_) | Lookup::Stored { .. }) => {
+            Some(format!("the message may still be waiting in queue {queue}"))
+        }
+        Ok(Lookup::Hidden) => {
             Some(format!("the broker shows no queue {queue}: see `consign topology check`"))
         }
         Err(failure) => {

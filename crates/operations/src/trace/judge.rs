@@ -9,6 +9,7 @@
 
 use std::time::Duration;
 
+use consign_broker::admin::Lookup;
 use consign_broker::embedded::Look;
 use consign_core::failure::FailureReason;
 use consign_core::finding::counted;
@@ -23,7 +24,7 @@ use super::Contents;
 use super::links::LinkTarget;
 use super::marker_age::EventAge;
 use super::report::{Evidence, Handoff, Reason, TraceLines};
-use crate::places::{Answer, QueueInfo};
+use crate::places::Answer;
 use crate::reach::Reach;
 
 /// What a provisional marker says about its key. The text follows "was".
@@ -499,7 +500,7 @@ fn report_with_resolution(
 }
 
 /// Reports what the queue shows about a message of which the consumer has no record.
-pub fn whereabouts(lines: &mut TraceLines<'_>, to: Addressee<'_>, queue_info: &Answer<QueueInfo>) {
+pub fn whereabouts(lines: &mut TraceLines<'_>, to: Addressee<'_>, queue_info: &Answer<Lookup>) {
     let place = format!("queue {}", to.queue);
     let stage = (Handoff::Effect, place.as_str());
     let describe_consumers = |consumers: u32| match consumers {
@@ -511,55 +512,55 @@ pub fn whereabouts(lines: &mut TraceLines<'_>, to: Addressee<'_>, queue_info: &A
 
     match queue_info {
         Err(failure) => lines.unknown(stage, failure.reason, &failure.text),
-        Ok(QueueInfo::Unknown(why)) => lines.unknown(stage, Reason::NotQueryable, why),
-        Ok(QueueInfo::Stored { unit, queue, offset, is_passed }) => {
+        Ok(Lookup::Unknown(why)) => lines.unknown(stage, Reason::NotQueryable, why),
+        Ok(Lookup::Stored { unit, queue, offset, is_passed }) => {
             let group = if *is_passed { "has passed it" } else { "has not reached it yet" };
             let text = format!(
                 "the message is in the topic's {unit} {queue} at offset {offset}, and the group {group}"
             );
             lines.fact(stage, Evidence::Proved, None, text);
         }
-        Ok(QueueInfo::Lag(0)) => {
+        Ok(Lookup::Lag(0)) => {
             lines.fact(stage, Evidence::Missing, None, "the group has read the whole topic");
         }
-        Ok(QueueInfo::Lag(lag)) => {
+        Ok(Lookup::Lag(lag)) => {
             let text = format!("the message may be among the {lag} that the group has not read yet");
             lines.fact(stage, Evidence::Inferred, None, text);
         }
-        Ok(QueueInfo::Hidden) => {
+        Ok(Lookup::Hidden) => {
             let text =
                 "the queue does not exist, or is not visible to this user; see `consign topology check`";
             lines.fact(stage, Evidence::Missing, None, text);
         }
-        Ok(QueueInfo::Depth { messages: 0, consumers: 0 }) => {
+        Ok(Lookup::Depth { messages: 0, consumers: 0 }) => {
             lines.fact(stage, Evidence::Missing, None, "the queue is empty, and no consumer is connected");
         }
-        Ok(QueueInfo::Depth { messages: 0, consumers }) => {
+        Ok(Lookup::Depth { messages: 0, consumers }) => {
             let text = format!(
                 "the queue is empty, but a consumer may hold the message unacknowledged: {}",
                 describe_consumers(*consumers)
             );
             lines.fact(stage, Evidence::Inferred, None, text);
         }
-        Ok(QueueInfo::Depth { messages, consumers }) => {
+        Ok(Lookup::Depth { messages, consumers }) => {
             let text = format!(
                 "the message may be among the {messages} waiting in the queue; {}",
                 describe_consumers(*consumers)
             );
             lines.fact(stage, Evidence::Inferred, None, text);
         }
-        Ok(QueueInfo::Searched(Look { copies: 1.., deliveries, .. })) => {
+        Ok(Lookup::Searched(Look { copies: 1.., deliveries, .. })) => {
             let text = format!("the message is in the queue; deliveries so far: {deliveries}");
             lines.fact(stage, Evidence::Proved, None, text);
         }
-        Ok(QueueInfo::Searched(Look { messages, more: true, .. })) => {
+        Ok(Lookup::Searched(Look { messages, more: true, .. })) => {
             let text = format!(
                 "the message is not among the newest {messages} in the queue; older messages were not \
                  searched"
             );
             lines.fact(stage, Evidence::Inferred, None, text);
         }
-        Ok(QueueInfo::Searched(Look { messages, .. })) => {
+        Ok(Lookup::Searched(Look { messages, .. })) => {
             let text = format!("the message is not in the queue, which holds {messages}");
             lines.fact(stage, Evidence::Missing, None, text);
         }
@@ -567,7 +568,7 @@ pub fn whereabouts(lines: &mut TraceLines<'_>, to: Addressee<'_>, queue_info: &A
 
     let is_in_queue = matches!(
         queue_info,
-        Ok(QueueInfo::Stored { is_passed: false, .. } | QueueInfo::Searched(Look { copies: 1.., .. }))
+        Ok(Lookup::Stored { is_passed: false, .. } | Lookup::Searched(Look { copies: 1.., .. }))
     );
     if to.dead_letters_leave && !is_in_queue {
         let why =

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use consign::adapters::{AnyBroker, AnyDestination, AnyReceipt, AnySource};
 use consign::clock::ProcessClock;
-use consign_config::parts::Counter;
+use consign_broker::admin::DepthCounter;
 use consign_config::scratch::Scratch;
 use consign_core::delivery::Delivery;
 use consign_core::event::{Aggregate, Event, EventId};
@@ -32,7 +32,7 @@ pub struct Log {
     producer: OnceCell<AnyDestination>,
     /// Joins the group on the first receive.
     consumer: Mutex<Option<AnySource>>,
-    lag: Mutex<Box<dyn Counter>>,
+    lag: Mutex<Box<dyn DepthCounter>>,
 }
 
 impl Log {
@@ -101,7 +101,7 @@ impl Log {
 
     /// Returns the group's lag. Leaves the group if there is none, so that the group can be deleted at once.
     pub async fn left(&self) -> anyhow::Result<u64> {
-        let lag = self.lag.lock().await.count(&self.name).await?.map_or(0, |numbers| numbers.messages);
+        let lag = self.lag.lock().await.read_depth(&self.name).await?.map_or(0, |numbers| numbers.messages);
         if let Some(source) = self.consumer.lock().await.take_if(|_| lag == 0) {
             source.close().await;
         }

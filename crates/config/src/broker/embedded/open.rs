@@ -5,7 +5,7 @@
 //! A queue receives the events whose route key matches one of its `bindings`.
 
 use consign::adapters::AnyBroker;
-use consign_broker::admin::{BrokerAdmin, Inspector};
+use consign_broker::admin::{BrokerAdmin, DepthCounter, Inspector};
 use consign_broker::embedded;
 use consign_broker::embedded::destination::preview as preview_embedded;
 use consign_broker::envelope::WireMessage;
@@ -14,7 +14,7 @@ use consign_core::finding::{Finding, Severity};
 use consign_store::sqlite::place;
 
 use super::{EmbeddedConfig, routes};
-use crate::broker::{At, BrokerConfig, BrokerInternals, Counter, Reach, RouteTarget, Work};
+use crate::broker::{At, BrokerConfig, BrokerInternals, Reach, RouteTarget, Work};
 
 impl EmbeddedConfig {
     fn to_administration(&self) -> embedded::Administration {
@@ -106,7 +106,7 @@ impl BrokerConfig for EmbeddedConfig {
         })
     }
 
-    fn counter(&self, opened: &AnyBroker) -> anyhow::Result<Option<Box<dyn Counter>>> {
+    fn counter(&self, opened: &AnyBroker) -> anyhow::Result<Option<Box<dyn DepthCounter>>> {
         Ok(if let AnyBroker::Embedded(file) = opened { Some(Box::new(file.clone())) } else { None })
     }
 }

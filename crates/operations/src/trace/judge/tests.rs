@@ -246,10 +246,10 @@ fn an_unknown_consumer_state_has_a_reason() {
 
 #[test]
 fn queue_evidence_depends_on_what_the_broker_can_report() {
-    let depth = |messages, consumers| Ok(QueueInfo::Depth { messages, consumers });
+    let depth = |messages, consumers| Ok(Lookup::Depth { messages, consumers });
     let look =
-        |messages, more, copies| Ok(QueueInfo::Searched(Look { messages, more, copies, deliveries: copies }));
-    let stored = |is_passed| Ok(QueueInfo::Stored { unit: "queue", queue: 3, offset: 812, is_passed });
+        |messages, more, copies| Ok(Lookup::Searched(Look { messages, more, copies, deliveries: copies }));
+    let stored = |is_passed| Ok(Lookup::Stored { unit: "queue", queue: 3, offset: 812, is_passed });
     let unavailable = Err(QueryError { reason: Reason::Unavailable, text: "refused".into() });
     let ok = Ok(operation());
     let to = Addressee { dead_letters_leave: true, ..addressee(&ok) };
@@ -270,12 +270,12 @@ fn queue_evidence_depends_on_what_the_broker_can_report() {
         (depth(0, 0), Evidence::Missing, "the queue is empty", &[Reason::DeadLetterQueue]),
         (stored(false), Evidence::Proved, "queue 3 at offset 812, and the group has not reached", &[]),
         (stored(true), Evidence::Proved, "the group has passed it", &[Reason::DeadLetterQueue]),
-        (Ok(QueueInfo::Hidden), Evidence::Missing, "topology check", &[Reason::DeadLetterQueue]),
+        (Ok(Lookup::Hidden), Evidence::Missing, "topology check", &[Reason::DeadLetterQueue]),
         (look(5, false, 1), Evidence::Proved, "the message is in the queue", &[]),
         (look(5, false, 0), Evidence::Missing, "which holds 5", &[Reason::DeadLetterQueue]),
         (look(9, true, 0), Evidence::Inferred, "newest 9", &[Reason::DeadLetterQueue]),
         (
-            Ok(QueueInfo::Unknown("no")),
+            Ok(Lookup::Unknown("no")),
             Evidence::Unknown,
             "no",
             &[Reason::NotQueryable, Reason::DeadLetterQueue],
