@@ -1,11 +1,11 @@
-//! The list of destination types. All other code uses them through [`BrokerConfig`] and `BrokerInternals`.
+//! The list of destination types. All other code uses them through [`BrokerConfig`].
 //!
 //! Each type has these files:
 //!
 //! - `<name>/keys.rs`: `Keys`, the unvalidated keys of its section.
 //! - `<name>.rs`: its validated config, and `read`, which builds that config from the keys.
-//! - `<name>/open.rs`: its implementations of [`BrokerConfig`] and `BrokerInternals`, which convert the config to the adapter's
-//!   options. Every request to a broker is made by the adapter, in `consign_broker`.
+//! - `<name>/open.rs`: its implementation of [`BrokerConfig`], which converts the config to the adapter's options.
+//!   Every request to a broker is made by the adapter, in `consign_broker`.
 
 use consign::adapters::{AnyBroker, AnyDestination};
 use consign_core::relay::RelaySettings;
@@ -20,7 +20,6 @@ use crate::parsing::source::ParsedText;
 pub mod embedded;
 pub mod http;
 mod interface;
-mod internals;
 #[cfg(feature = "kafka")]
 pub mod kafka;
 #[cfg(not(feature = "kafka"))]
@@ -44,7 +43,6 @@ pub mod sqs {
 }
 
 pub use interface::{At, BrokerConfig, Destinations, NeededSetting, Reach, Reader, Reads, Target, Work};
-pub(crate) use internals::BrokerInternals;
 use route_target::RouteTarget;
 
 /// Declares the destination types, and generates `DestinationConfig`, `RawBroker` and `TYPES` from them.
@@ -62,7 +60,7 @@ macro_rules! brokers {
         // Programs that were written before the feature existed match on all other variants.
         #[cfg_attr(any(feature = "aws", feature = "kafka"), non_exhaustive)]
         pub enum DestinationConfig {
-            $($(#[cfg(feature = $feature)])? #[doc = concat!("`type = \"", $name, "\"`")] $variant($config),)*
+            $($(#[cfg(feature = $feature)])? #[doc = concat!("`type = \"", $name, "\"`")] $variant(Box<$config>),)*
         }
 
         impl DestinationConfig {
@@ -75,17 +73,13 @@ macro_rules! brokers {
             pub const fn reads(&self) -> Reads {
                 match self { $($(#[cfg(feature = $feature)])? Self::$variant(_) => Reads::$reads,)* }
             }
-
-            pub(crate) fn internals(&self) -> &dyn BrokerInternals {
-                match self { $($(#[cfg(feature = $feature)])? Self::$variant(config) => config.as_internals(),)* }
-            }
         }
 
         impl std::ops::Deref for DestinationConfig {
             type Target = dyn BrokerConfig;
 
             fn deref(&self) -> &Self::Target {
-                match self { $($(#[cfg(feature = $feature)])? Self::$variant(config) => config.erased(),)* }
+                match self { $($(#[cfg(feature = $feature)])? Self::$variant(config) => &**config,)* }
             }
         }
 
@@ -160,13 +154,13 @@ pub(crate) fn explain_missing_feature(subject: &str, feature: &str) -> String {
 }
 
 brokers! {
-    "rabbitmq" => RabbitMq(Box<rabbitmq::RabbitMqConfig>) in rabbitmq reads Queues,
-    "rocketmq" => RocketMq(Box<rocketmq::RocketMqConfig>) in rocketmq reads Groups batches_if(|keys| keys.url.is_none()),
-    "kafka" => Kafka(Box<kafka::KafkaConfig>) in kafka reads Groups batches_if(|_| true) if "kafka",
-    "sqs" => Sqs(Box<sqs::AwsConfig>) in sqs reads Queues if "aws",
-    "sns" => Sns(Box<sqs::AwsConfig>) in sns reads Queues if "aws",
+    "rabbitmq" => RabbitMq(rabbitmq::RabbitMqConfig) in rabbitmq reads Queues,
+    "rocketmq" => RocketMq(rocketmq::RocketMqConfig) in rocketmq reads Groups batches_if(|keys| keys.url.is_none()),
+    "kafka" => Kafka(kafka::KafkaConfig) in kafka reads Groups batches_if(|_| true) if "kafka",
+    "sqs" => Sqs(sqs::AwsConfig) in sqs reads Queues if "aws",
+    "sns" => Sns(sqs::AwsConfig) in sns reads Queues if "aws",
     "embedded" => Embedded(embedded::EmbeddedConfig) in embedded reads Queues,
-    "http" => Http(Box<consign::effects::Options>) in http reads Nothing,
+    "http" => Http(consign::effects::Options) in http reads Nothing,
 }
 
 impl DestinationConfig {
@@ -211,16 +205,3 @@ impl RawBroker {
         keys.auth_file.iter().chain(&keys.signing_files).cloned().collect()
     }
 }
-
-/// Lets `brokers!` convert boxed and unboxed configs to trait objects alike, since a method call derefs a `Box`.
-trait Erased: BrokerConfig + BrokerInternals + Sized {
-    fn erased(&self) -> &dyn BrokerConfig {
-        self
-    }
-
-    fn as_internals(&self) -> &dyn BrokerInternals {
-        self
-    }
-}
-
-impl<T: BrokerConfig + BrokerInternals> Erased for T {}

@@ -103,12 +103,12 @@ pub fn hash_bindings(config: &Config, destination: &str, queue: &str, hasher: &m
 
 /// Returns whether the config says that the broker keeps only the last message of each key for this queue.
 pub fn is_compacted(destination: &DestinationConfig, queue: &str) -> bool {
-    destination.topic_of(queue).is_some_and(|topic| destination.internals().is_compacted(topic))
+    destination.topic_of(queue).is_some_and(|topic| destination.is_compacted(topic))
 }
 
 /// Returns the binding keys, tags and topics by which a queue subscribes.
 pub fn subscribed_keys<'d>(destination: &'d DestinationConfig, queue: &str) -> Vec<&'d str> {
-    let mut keys = destination.internals().subscribed_keys(queue);
+    let mut keys = destination.subscribed_keys(queue);
     keys.extend(destination.topic_of(queue));
     keys
 }
@@ -121,7 +121,7 @@ pub fn rules_out_delivery(
     key: &str,
     queue: &str,
 ) -> bool {
-    destination.internals().rules_out_delivery(is_same_broker, key, queue)
+    destination.rules_out_delivery(is_same_broker, key, queue)
 }
 
 /// Loads a config for a command that uses only its databases. The secrets of other servers may be missing.
@@ -139,12 +139,12 @@ pub fn unchanged_outboxes(before: &Config, after: &Config) -> BTreeSet<String> {
 /// Builds the message that the relay would publish on a route of this config, or says why it could not. Does not connect.
 pub fn preview(config: &Config, event: &Event, route: &Route) -> Result<WireMessage, String> {
     let name = &route.destination;
-    config.destinations[name].internals().preview(At { config, name }, event, &route.key)
+    config.destinations[name].preview(At { config, name }, event, &route.key)
 }
 
 /// Returns how long after an event's creation the broker delivers it, if the destination asks for a delay.
 pub fn delivery_delay(destination: &DestinationConfig) -> Option<Duration> {
-    destination.internals().delivery_delay()
+    destination.delivery_delay()
 }
 
 /// Returns where the service behind a consumer records its messages, if the config says so.
@@ -173,22 +173,22 @@ pub fn use_stored_names<'n>(config: &Config, names: impl IntoIterator<Item = &'n
 
 /// Returns a client for the topic to which the broker itself moves a group's dead letters, if it can be queried.
 pub fn dead_topic_counter(destination: &DestinationConfig, group: &str) -> Option<DeadTopicCounter> {
-    destination.internals().dead_topic_counter(group)
+    destination.dead_topic_counter(group)
 }
 
 /// Logs in to a broker with the destination's current credentials. Fails if the broker gives no answer.
 pub async fn try_login(at: At<'_>) -> anyhow::Result<LoginAnswer> {
-    at.config.destinations[at.name].internals().try_login(at).await
+    at.config.destinations[at.name].try_login(at).await
 }
 
 /// Returns whether the broker's type has the setting `message_ids`, whatever its value is.
 pub fn can_derive_ids(destination: &DestinationConfig) -> bool {
-    destination.internals().can_derive_ids()
+    destination.can_derive_ids()
 }
 
 /// Returns whether the destination supports [`resend_to_queue`].
 pub fn can_address_queue(destination: &DestinationConfig) -> bool {
-    destination.internals().can_address_queue()
+    destination.can_address_queue()
 }
 
 /// Publishes events, each with its route key, to one queue only. If the whole call fails, nothing was published.
@@ -197,7 +197,7 @@ pub async fn resend_to_queue(
     queue: &str,
     events: &[(Event, String)],
 ) -> anyhow::Result<Vec<Result<(), ResendFailure>>> {
-    at.config.destinations[at.name].internals().resend_to_queue(at, queue, events).await
+    at.config.destinations[at.name].resend_to_queue(at, queue, events).await
 }
 
 /// Returns the newest records of a topic, or `None` if reading them would take them from their consumers.
@@ -206,7 +206,7 @@ pub async fn last_records(
     topic: &str,
     count: u16,
 ) -> anyhow::Result<Option<Vec<Message>>> {
-    destination.internals().last_records(topic, count).await
+    destination.last_records(topic, count).await
 }
 
 /// The first part of [`crate::setup::set_up`]. With several outboxes, one that fails does not stop the others, and

@@ -5,18 +5,24 @@ use std::pin::Pin;
 use std::time::{Duration, SystemTime};
 
 use consign::adapters::AnyBroker;
-use consign_broker::admin::{BrokerAdmin, DepthCounter, Inspector, Lookup};
-use consign_core::delivery::Position;
+use consign_broker::admin::{BrokerAdmin, DepthCounter, Inspector, LoginAnswer, Lookup};
+use consign_broker::envelope::WireMessage;
+use consign_broker::rabbitmq::resend::ResendFailure;
+use consign_broker::rocketmq::dead_topic::DeadTopicCounter;
+use consign_core::delivery::{Message, Position};
+use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
 use consign_store::SourceTable;
 use consign_store::introspection::Column;
 
-use super::DestinationConfig;
+use super::{DestinationConfig, RouteTarget};
 use crate::Config;
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
+use crate::section::order::OrderPromise;
+use crate::topology::publish_path::TargetProbe;
 
 /// What consign needs to know and do for one type of destination. "Queue" also means a consumer group.
 pub trait BrokerConfig: Send + Sync + 'static {
@@ -25,7 +31,6 @@ pub trait BrokerConfig: Send + Sync + 'static {
 
     /// Returns those of `queues` that have messages and no consumer, each with its number of messages. A broker that
     /// deletes old messages by itself returns none.
-    #[doc(hidden)]
     fn unread_backlogs<'a>(&'a self, _queues: Vec<&'a str>) -> Work<'a, Vec<(&'a str, u64)>> {
         Box::pin(async { Ok(Vec::new()) })
     }
@@ -145,6 +150,80 @@ pub trait BrokerConfig: Send + Sync + 'static {
         None
     }
 
+    /// Builds the message that the relay would publish with this route key, or says why it could not. Does not
+    /// connect.
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String>;
+
+    /// Returns where a route with this key leads.
+    fn route_targets(&self, key: String) -> Vec<RouteTarget>;
+
+    /// Returns how long after an event's creation the broker delivers it, if the destination asks for a delay.
+    fn delivery_delay(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Returns a check of the queue or topic that a route key names, unless the destination declares it.
+    fn probe_for(&self, _key: &str) -> anyhow::Result<Option<TargetProbe>> {
+        Ok(None)
+    }
+
+    /// Warns about the settings with which the broker breaks the promised order.
+    fn check_order(&self, _at: At<'_>, _promise: OrderPromise) -> Vec<Finding> {
+        Vec::new()
+    }
+
+    /// Returns a client for the topic to which the broker itself moves a group's dead letters, if it can be queried.
+    fn dead_topic_counter(&self, _group: &str) -> Option<DeadTopicCounter> {
+        None
+    }
+
+    /// Logs in with the destination's current credentials. Fails if the broker gives no answer.
+    fn try_login<'a>(&'a self, _at: At<'a>) -> Work<'a, LoginAnswer> {
+        Box::pin(async { Ok(LoginAnswer::Accepted) })
+    }
+
+    /// Returns whether the topic has `compacted = true`.
+    fn is_compacted(&self, _topic: &str) -> bool {
+        false
+    }
+
+    /// Returns the binding keys or tags by which a queue subscribes.
+    fn subscribed_keys(&self, _queue: &str) -> Vec<&str> {
+        Vec::new()
+    }
+
+    /// Returns true if no message with this key, which may have placeholders, can reach `queue`. The message is
+    /// published to the same broker, or to another of its type. Servers can forward messages, so their configs prove
+    /// nothing.
+    fn rules_out_delivery(&self, _is_same_broker: bool, _key: &str, _queue: &str) -> bool {
+        false
+    }
+
+    /// Returns whether the type has the setting `message_ids`, whatever its value is.
+    fn can_derive_ids(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the type implements `resend_to_queue`.
+    fn can_address_queue(&self) -> bool {
+        false
+    }
+
+    /// Publishes events, each with its route key, to one queue only. If the whole call fails, nothing was published.
+    fn resend_to_queue<'a>(
+        &'a self,
+        at: At<'a>,
+        _queue: &'a str,
+        _events: &'a [(Event, String)],
+    ) -> Work<'a, Vec<Result<(), ResendFailure>>> {
+        Box::pin(async move { anyhow::bail!("destination {} cannot publish to a single queue", at.name) })
+    }
+
+    /// Returns the newest records of a topic, or `None` if reading them would take them from their consumers.
+    fn last_records<'a>(&'a self, _topic: &'a str, _count: u16) -> Work<'a, Option<Vec<Message>>> {
+        Box::pin(async { Ok(None) })
+    }
+
     // The remaining methods forward to the adapter's clients, so a new type does not implement them.
 
     /// Compares the broker with the config. A type overrides this to add findings that need only the config.
@@ -254,7 +333,6 @@ impl At<'_> {
 
 /// A column that a destination writes differently than Debezium does.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct NeededSetting {
     pub column: Column,
     /// The line of TOML for the destination's `debezium` that corrects this, if there is one.

@@ -46,7 +46,7 @@ pub fn route_targets(config: &Config, outbox: &OutboxConfig) -> BTreeSet<RouteTa
     let mut targets = BTreeSet::new();
     for rule in config.routes.of_outbox(&outbox.name).rules() {
         if let Some(destination) = config.destinations.get(&rule.destination) {
-            targets.extend(destination.internals().route_targets(rule.key.to_string()));
+            targets.extend(destination.route_targets(rule.key.to_string()));
         }
     }
     targets

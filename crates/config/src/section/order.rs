@@ -55,5 +55,5 @@ impl OrderPromise {
 pub fn findings(config: &Config) -> Vec<Finding> {
     let Some(promise) = OrderPromise::of(config) else { return Vec::new() };
     let destinations = config.destinations.iter();
-    destinations.flat_map(|(name, it)| it.internals().check_order(At { config, name }, promise)).collect()
+    destinations.flat_map(|(name, it)| it.check_order(At { config, name }, promise)).collect()
 }

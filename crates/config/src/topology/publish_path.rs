@@ -13,7 +13,7 @@ use crate::{At, Config};
 const PROBES_MAX: usize = 20;
 
 /// Finds out whether one queue or topic exists.
-pub(crate) struct TargetProbe {
+pub struct TargetProbe {
     /// A client whose topology has only that object.
     pub admin: Box<dyn BrokerAdmin>,
     /// `queue` or `topic`.
@@ -51,7 +51,7 @@ pub fn is_unreachable(finding: &Finding) -> bool {
 /// Looks up the targets that the destination does not declare. The check of its topology covers the others.
 async fn find_missing_targets(at: At<'_>) -> anyhow::Result<Vec<Finding>> {
     let At { config, name } = at;
-    let destination = config.destinations[name].internals();
+    let destination = &config.destinations[name];
 
     // A *probe* here is a topology with only one queue or topic, whose check reports `missing_code` if that target
     // does not exist. A declared target gets no probe.

@@ -1,6 +1,6 @@
 //! Converts the validated config of an embedded destination, whose queues are in a local file, to the clients and
-//! options of its adapter in `consign_broker`. Other code calls it through [`BrokerConfig`] and [`BrokerInternals`], which
-//! document the methods.
+//! options of its adapter in `consign_broker`. Other code calls it through [`BrokerConfig`], which
+//! documents the methods.
 //!
 //! A queue receives the events whose route key matches one of its `bindings`.
 
@@ -14,38 +14,12 @@ use consign_core::finding::{Finding, Severity};
 use consign_store::sqlite::place;
 
 use super::{EmbeddedConfig, routes};
-use crate::broker::{At, BrokerConfig, BrokerInternals, Reach, RouteTarget, Work};
+use crate::broker::{At, BrokerConfig, Reach, RouteTarget, Work};
 
 impl EmbeddedConfig {
     fn to_administration(&self) -> embedded::Administration {
         let queues = self.queues.iter().map(|queue| (queue.name.clone(), queue.bindings.clone()));
         embedded::Administration::new(self.path.clone(), queues.collect())
-    }
-}
-
-impl BrokerInternals for EmbeddedConfig {
-    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        Ok(preview_embedded(&at.sender(), event, key))
-    }
-
-    /// Every queue of the file can get the events, whatever their key is.
-    fn route_targets(&self, _: String) -> Vec<RouteTarget> {
-        // The file may not exist yet, unlike its folder.
-        let path = std::path::absolute(&self.path).unwrap_or_else(|_| self.path.clone());
-        let folder = path.parent().and_then(|folder| folder.canonicalize().ok());
-        let resolved = folder.zip(path.file_name()).map(|(folder, name)| folder.join(name));
-        let server = format!("embedded:{}", resolved.as_ref().unwrap_or(&path).display());
-        let target = |name: &str| RouteTarget::Queue { server: server.clone(), name: name.into() };
-        self.queue_names().into_iter().map(target).collect()
-    }
-
-    fn rules_out_delivery(&self, is_same_broker: bool, key: &str, queue: &str) -> bool {
-        !is_same_broker || !self.subscribed_keys(queue).iter().any(|binding| routes::may_match(binding, key))
-    }
-
-    fn subscribed_keys(&self, queue: &str) -> Vec<&str> {
-        let declared = self.queues.iter().filter(|it| it.name == queue);
-        declared.flat_map(|it| &it.bindings).map(String::as_str).collect()
     }
 }
 
@@ -108,6 +82,30 @@ impl BrokerConfig for EmbeddedConfig {
 
     fn counter(&self, opened: &AnyBroker) -> anyhow::Result<Option<Box<dyn DepthCounter>>> {
         Ok(if let AnyBroker::Embedded(file) = opened { Some(Box::new(file.clone())) } else { None })
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        Ok(preview_embedded(&at.sender(), event, key))
+    }
+
+    /// Every queue of the file can get the events, whatever their key is.
+    fn route_targets(&self, _: String) -> Vec<RouteTarget> {
+        // The file may not exist yet, unlike its folder.
+        let path = std::path::absolute(&self.path).unwrap_or_else(|_| self.path.clone());
+        let folder = path.parent().and_then(|folder| folder.canonicalize().ok());
+        let resolved = folder.zip(path.file_name()).map(|(folder, name)| folder.join(name));
+        let server = format!("embedded:{}", resolved.as_ref().unwrap_or(&path).display());
+        let target = |name: &str| RouteTarget::Queue { server: server.clone(), name: name.into() };
+        self.queue_names().into_iter().map(target).collect()
+    }
+
+    fn rules_out_delivery(&self, is_same_broker: bool, key: &str, queue: &str) -> bool {
+        !is_same_broker || !self.subscribed_keys(queue).iter().any(|binding| routes::may_match(binding, key))
+    }
+
+    fn subscribed_keys(&self, queue: &str) -> Vec<&str> {
+        let declared = self.queues.iter().filter(|it| it.name == queue);
+        declared.flat_map(|it| &it.bindings).map(String::as_str).collect()
     }
 }
 

@@ -16,25 +16,13 @@ use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
 
-use crate::broker::{
-    At, BrokerConfig, BrokerInternals, DestinationConfig, Destinations, RouteTarget, Target, Work,
-};
+use crate::broker::{At, BrokerConfig, DestinationConfig, Destinations, RouteTarget, Target, Work};
 use crate::checker::Checker;
 
 impl DestinationConfig {
     /// Returns the provider options if this is an HTTP destination.
     pub fn provider(&self) -> Option<&Options> {
         if let Self::Http(options) = self { Some(options) } else { None }
-    }
-}
-
-impl BrokerInternals for Options {
-    fn preview(&self, at: At<'_>, event: &Event, _: &str) -> Result<WireMessage, String> {
-        preview_http(self, at.name, event)
-    }
-
-    fn route_targets(&self, _: String) -> Vec<RouteTarget> {
-        vec![RouteTarget::Endpoint { server: self.url.to_string(), path_digest: path_digest(&self.url) }]
     }
 }
 
@@ -71,6 +59,14 @@ impl BrokerConfig for Options {
             findings.extend(outlasts_drain(name, self, config.relay.settings.drain));
             Ok(findings)
         })
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, _: &str) -> Result<WireMessage, String> {
+        preview_http(self, at.name, event)
+    }
+
+    fn route_targets(&self, _: String) -> Vec<RouteTarget> {
+        vec![RouteTarget::Endpoint { server: self.url.to_string(), path_digest: path_digest(&self.url) }]
     }
 }
 

@@ -1,5 +1,5 @@
 //! Converts the validated config of a Kafka destination to the clients and options of its adapter in
-//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`BrokerInternals`], which document the methods.
+//! `consign_broker`. Other code calls it through [`BrokerConfig`], which documents the methods.
 //!
 //! On Kafka, a route key is a topic, and a "queue" is a consumer group.
 
@@ -21,9 +21,7 @@ use consign_store::SourceTable;
 use consign_store::introspection::Column;
 
 use super::{KafkaConfig, debezium, routes};
-use crate::broker::{
-    At, BrokerConfig, BrokerInternals, Destinations, NeededSetting, RouteTarget, Target, Work,
-};
+use crate::broker::{At, BrokerConfig, Destinations, NeededSetting, RouteTarget, Target, Work};
 use crate::checker::Checker;
 use crate::topology::publish_path::TargetProbe;
 
@@ -83,47 +81,6 @@ impl KafkaConfig {
             group
         });
         Topology { topics: self.topics.clone(), groups: groups.collect() }
-    }
-}
-
-impl BrokerInternals for KafkaConfig {
-    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        preview_kafka(
-            &self.destination_options(at),
-            event,
-            key,
-            self.topic(key).map(|topic| topic.partitions),
-        )
-    }
-
-    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
-        let mut servers = self.options.connect.servers.clone();
-        servers.sort();
-        vec![RouteTarget::Topic { server: format!("kafka://{}", servers.join(",")), name: key }]
-    }
-
-    fn is_compacted(&self, topic: &str) -> bool {
-        self.topic(topic).is_some_and(|topic| topic.compacted)
-    }
-
-    fn last_records<'a>(&'a self, topic: &'a str, count: u16) -> Work<'a, Option<Vec<Message>>> {
-        Box::pin(async move { Ok(Some(last_records(&self.admin()?, topic, count).await?)) })
-    }
-
-    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
-        if self.topic(key).is_some() {
-            return Ok(None);
-        }
-        // Only the existence of the topic is checked, so its partitions and replicas do not matter.
-        let admin = Administration::new(
-            self.admin()?,
-            Topology { topics: vec![Topic::new(key, 1, 1)], groups: Vec::new() },
-        );
-        Ok(Some(TargetProbe { admin: Box::new(admin), noun: "topic", missing_code: "topic-missing" }))
-    }
-
-    fn try_login<'a>(&'a self, _: At<'a>) -> Work<'a, LoginAnswer> {
-        Box::pin(async move { try_kafka_login(self.admin()?).await })
     }
 }
 
@@ -218,5 +175,44 @@ impl BrokerConfig for KafkaConfig {
 
     fn offsets(&self) -> Option<anyhow::Result<Admin>> {
         Some(self.admin())
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        preview_kafka(
+            &self.destination_options(at),
+            event,
+            key,
+            self.topic(key).map(|topic| topic.partitions),
+        )
+    }
+
+    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
+        let mut servers = self.options.connect.servers.clone();
+        servers.sort();
+        vec![RouteTarget::Topic { server: format!("kafka://{}", servers.join(",")), name: key }]
+    }
+
+    fn is_compacted(&self, topic: &str) -> bool {
+        self.topic(topic).is_some_and(|topic| topic.compacted)
+    }
+
+    fn last_records<'a>(&'a self, topic: &'a str, count: u16) -> Work<'a, Option<Vec<Message>>> {
+        Box::pin(async move { Ok(Some(last_records(&self.admin()?, topic, count).await?)) })
+    }
+
+    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
+        if self.topic(key).is_some() {
+            return Ok(None);
+        }
+        // Only the existence of the topic is checked, so its partitions and replicas do not matter.
+        let admin = Administration::new(
+            self.admin()?,
+            Topology { topics: vec![Topic::new(key, 1, 1)], groups: Vec::new() },
+        );
+        Ok(Some(TargetProbe { admin: Box::new(admin), noun: "topic", missing_code: "topic-missing" }))
+    }
+
+    fn try_login<'a>(&'a self, _: At<'a>) -> Work<'a, LoginAnswer> {
+        Box::pin(async move { try_kafka_login(self.admin()?).await })
     }
 }

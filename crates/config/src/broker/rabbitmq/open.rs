@@ -1,5 +1,5 @@
 //! Converts the validated config of a RabbitMQ destination to the clients and options of its adapter in
-//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`BrokerInternals`], which document the methods.
+//! `consign_broker`. Other code calls it through [`BrokerConfig`], which documents the methods.
 //!
 //! A route key is the routing key for the destination's exchange. Without an exchange, it is the name of a queue.
 
@@ -20,7 +20,7 @@ use consign_core::finding::Finding;
 use super::{
     RabbitMqConfig, connect_options, dead_letters, errors, order, reach, timeout_in_milliseconds, topology,
 };
-use crate::broker::{At, BrokerConfig, BrokerInternals, Reach, Reader, RouteTarget, Work};
+use crate::broker::{At, BrokerConfig, Reach, Reader, RouteTarget, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 use crate::section::order::OrderPromise;
@@ -47,63 +47,6 @@ impl RabbitMqConfig {
         options.message_bytes_max = self.message_bytes_max;
         options.source = at.sender().into();
         Ok(options)
-    }
-}
-
-impl BrokerInternals for RabbitMqConfig {
-    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        let options = self.destination_options(at).map_err(|error| error.to_string())?;
-        preview_rabbitmq(&options, self.lean_properties, event, key)
-    }
-
-    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
-        // The address ends with a slash and the virtual host, whose default name is another slash.
-        let server = format!("amqp://{}", self.address().unwrap_or_default().trim_end_matches('/'));
-        vec![match self.exchange() {
-            Some(exchange) => RouteTarget::Exchange { server, name: exchange.name.clone(), routing_key: key },
-            None => RouteTarget::Queue { server, name: key },
-        }]
-    }
-
-    fn can_address_queue(&self) -> bool {
-        true
-    }
-
-    fn resend_to_queue<'a>(
-        &'a self,
-        at: At<'a>,
-        queue: &'a str,
-        events: &'a [(Event, String)],
-    ) -> Work<'a, Vec<Result<(), ResendFailure>>> {
-        Box::pin(async move {
-            resend_to_rabbitmq(&self.destination_options(at)?, self.lean_properties, queue, events).await
-        })
-    }
-
-    fn check_order(&self, at: At<'_>, _: OrderPromise) -> Vec<Finding> {
-        order::findings(at.config, at.name, self)
-    }
-
-    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
-        // Only an undeclared queue behind the default exchange needs a probe. With another exchange the queue is
-        // unknown, because AMQP does not report bindings.
-        if self.exchange().is_some() || self.queue_names().contains(&key) {
-            return Ok(None);
-        }
-        let mut queue = Queue::durable(key, QueueKind::Quorum);
-        queue.external = true;
-        let admin =
-            Administration::new(self.connect()?, Topology { exchanges: Vec::new(), queues: vec![queue] });
-        Ok(Some(TargetProbe { admin: Box::new(admin), noun: "queue", missing_code: "queue-missing" }))
-    }
-
-    fn try_login<'a>(&'a self, _: At<'a>) -> Work<'a, LoginAnswer> {
-        Box::pin(async move { try_rabbitmq_login(self.connect()?).await })
-    }
-
-    fn subscribed_keys(&self, queue: &str) -> Vec<&str> {
-        let declared = self.topology.queues.iter().filter(|it| it.name == queue);
-        declared.flat_map(|it| &it.bindings).map(|binding| binding.key.as_str()).collect()
     }
 }
 
@@ -230,5 +173,60 @@ impl BrokerConfig for RabbitMqConfig {
             findings.extend(administration.check_topology(at.name).await?);
             Ok(findings)
         })
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        let options = self.destination_options(at).map_err(|error| error.to_string())?;
+        preview_rabbitmq(&options, self.lean_properties, event, key)
+    }
+
+    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
+        // The address ends with a slash and the virtual host, whose default name is another slash.
+        let server = format!("amqp://{}", self.address().unwrap_or_default().trim_end_matches('/'));
+        vec![match self.exchange() {
+            Some(exchange) => RouteTarget::Exchange { server, name: exchange.name.clone(), routing_key: key },
+            None => RouteTarget::Queue { server, name: key },
+        }]
+    }
+
+    fn can_address_queue(&self) -> bool {
+        true
+    }
+
+    fn resend_to_queue<'a>(
+        &'a self,
+        at: At<'a>,
+        queue: &'a str,
+        events: &'a [(Event, String)],
+    ) -> Work<'a, Vec<Result<(), ResendFailure>>> {
+        Box::pin(async move {
+            resend_to_rabbitmq(&self.destination_options(at)?, self.lean_properties, queue, events).await
+        })
+    }
+
+    fn check_order(&self, at: At<'_>, _: OrderPromise) -> Vec<Finding> {
+        order::findings(at.config, at.name, self)
+    }
+
+    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
+        // Only an undeclared queue behind the default exchange needs a probe. With another exchange the queue is
+        // unknown, because AMQP does not report bindings.
+        if self.exchange().is_some() || self.queue_names().contains(&key) {
+            return Ok(None);
+        }
+        let mut queue = Queue::durable(key, QueueKind::Quorum);
+        queue.external = true;
+        let admin =
+            Administration::new(self.connect()?, Topology { exchanges: Vec::new(), queues: vec![queue] });
+        Ok(Some(TargetProbe { admin: Box::new(admin), noun: "queue", missing_code: "queue-missing" }))
+    }
+
+    fn try_login<'a>(&'a self, _: At<'a>) -> Work<'a, LoginAnswer> {
+        Box::pin(async move { try_rabbitmq_login(self.connect()?).await })
+    }
+
+    fn subscribed_keys(&self, queue: &str) -> Vec<&str> {
+        let declared = self.topology.queues.iter().filter(|it| it.name == queue);
+        declared.flat_map(|it| &it.bindings).map(|binding| binding.key.as_str()).collect()
     }
 }

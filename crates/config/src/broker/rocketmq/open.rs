@@ -1,5 +1,5 @@
 //! Converts the validated config of a RocketMQ destination to the clients and options of its adapter in
-//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`BrokerInternals`], which document the methods.
+//! `consign_broker`. Other code calls it through [`BrokerConfig`], which documents the methods.
 //!
 //! On RocketMQ, a route key is a topic, and a "queue" is a consumer group. A destination with a `url` uses a gRPC
 //! *proxy*. One without is *classic*: it finds the brokers through name servers, and can only publish.
@@ -31,9 +31,7 @@ use consign_core::route::{DestinationName, Route};
 use super::classic::NEEDS_PROXY;
 use super::connect::{admin, connect_options, destination_options, order_lost, source_options, topology};
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
-use crate::broker::{
-    At, BrokerConfig, BrokerInternals, Destinations, Reach, Reader, RouteTarget, Target, Work,
-};
+use crate::broker::{At, BrokerConfig, Destinations, Reach, Reader, RouteTarget, Target, Work};
 use crate::checker::Checker;
 use crate::internal::rocketmq_lookup_admin;
 use crate::section::order::OrderPromise;
@@ -81,65 +79,6 @@ fn message_ids(At { config, name }: At<'_>) -> MessageIds {
         MessageIds::Derived
     } else {
         MessageIds::EventId
-    }
-}
-
-impl BrokerInternals for RocketMqConfig {
-    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        let preview = if self.is_classic() { preview_classic } else { preview_rocketmq };
-        let options = self.destination_options(at).map_err(|error| error.to_string())?;
-        preview(&options, message_ids(at), event, key)
-    }
-
-    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
-        let port = self.url.port.map(|port| format!(":{port}")).unwrap_or_default();
-        vec![RouteTarget::Topic { server: format!("rocketmq://{}{port}", self.url.host), name: key }]
-    }
-
-    fn delivery_delay(&self) -> Option<Duration> {
-        if let MessageType::Delay(delay) = self.message_type { Some(delay) } else { None }
-    }
-
-    fn can_derive_ids(&self) -> bool {
-        true
-    }
-
-    fn check_order(&self, at: At<'_>, _: OrderPromise) -> Vec<Finding> {
-        Vec::from_iter(order_lost(at.config, at.name, self))
-    }
-
-    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
-        if self.topic(key).is_some() {
-            return Ok(None);
-        }
-        // The probe only checks that the topic exists, so its kind and its queues are placeholders.
-        let topics = vec![Topic { name: key.into(), kind: TopicKind::Normal, queues: 1 }];
-        let admin =
-            Administration::new(rocketmq_lookup_admin(self)?, Topology { topics, ..Topology::default() });
-        Ok(Some(TargetProbe { admin: Box::new(admin), noun: "topic", missing_code: "topic-not-routed" }))
-    }
-
-    fn dead_topic_counter(&self, group: &str) -> Option<DeadTopicCounter> {
-        // The lookup of the group's lag reports invalid settings.
-        Some(DeadTopicCounter::new(rocketmq_lookup_admin(self).ok()??, group))
-    }
-
-    fn try_login<'a>(&'a self, at: At<'a>) -> Work<'a, LoginAnswer> {
-        Box::pin(async move {
-            if self.is_classic()
-                && let Some(admin) = admin(self)?
-            {
-                return try_classic_login(&admin).await;
-            }
-            try_proxy_login(&connect_options(self)?, &topology(at.config, at.name, self).topics).await
-        })
-    }
-
-    fn subscribed_keys(&self, queue: &str) -> Vec<&str> {
-        match self.group(queue).map(|it| &it.subscription.filter) {
-            Some(Filter::Tag(tags)) => tags.split("||").map(str::trim).collect(),
-            Some(Filter::All | Filter::Sql(_)) | None => Vec::new(),
-        }
     }
 }
 
@@ -226,5 +165,62 @@ impl BrokerConfig for RocketMqConfig {
             rocketmq_lookup_admin(self)?,
             Topology { groups, ..Topology::default() },
         ))))
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        let preview = if self.is_classic() { preview_classic } else { preview_rocketmq };
+        let options = self.destination_options(at).map_err(|error| error.to_string())?;
+        preview(&options, message_ids(at), event, key)
+    }
+
+    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
+        let port = self.url.port.map(|port| format!(":{port}")).unwrap_or_default();
+        vec![RouteTarget::Topic { server: format!("rocketmq://{}{port}", self.url.host), name: key }]
+    }
+
+    fn delivery_delay(&self) -> Option<Duration> {
+        if let MessageType::Delay(delay) = self.message_type { Some(delay) } else { None }
+    }
+
+    fn can_derive_ids(&self) -> bool {
+        true
+    }
+
+    fn check_order(&self, at: At<'_>, _: OrderPromise) -> Vec<Finding> {
+        Vec::from_iter(order_lost(at.config, at.name, self))
+    }
+
+    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
+        if self.topic(key).is_some() {
+            return Ok(None);
+        }
+        // The probe only checks that the topic exists, so its kind and its queues are placeholders.
+        let topics = vec![Topic { name: key.into(), kind: TopicKind::Normal, queues: 1 }];
+        let admin =
+            Administration::new(rocketmq_lookup_admin(self)?, Topology { topics, ..Topology::default() });
+        Ok(Some(TargetProbe { admin: Box::new(admin), noun: "topic", missing_code: "topic-not-routed" }))
+    }
+
+    fn dead_topic_counter(&self, group: &str) -> Option<DeadTopicCounter> {
+        // The lookup of the group's lag reports invalid settings.
+        Some(DeadTopicCounter::new(rocketmq_lookup_admin(self).ok()??, group))
+    }
+
+    fn try_login<'a>(&'a self, at: At<'a>) -> Work<'a, LoginAnswer> {
+        Box::pin(async move {
+            if self.is_classic()
+                && let Some(admin) = admin(self)?
+            {
+                return try_classic_login(&admin).await;
+            }
+            try_proxy_login(&connect_options(self)?, &topology(at.config, at.name, self).topics).await
+        })
+    }
+
+    fn subscribed_keys(&self, queue: &str) -> Vec<&str> {
+        match self.group(queue).map(|it| &it.subscription.filter) {
+            Some(Filter::Tag(tags)) => tags.split("||").map(str::trim).collect(),
+            Some(Filter::All | Filter::Sql(_)) | None => Vec::new(),
+        }
     }
 }

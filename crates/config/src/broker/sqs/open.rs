@@ -1,5 +1,5 @@
 //! Converts the validated config of an SQS or SNS destination to the clients and options of its adapter in
-//! `consign_broker`. Other code calls it through [`BrokerConfig`] and [`BrokerInternals`], which document the methods.
+//! `consign_broker`. Other code calls it through [`BrokerConfig`], which documents the methods.
 //!
 //! A route key is the name of a queue on SQS, and of a topic on SNS. Consumers read SQS queues in both cases.
 
@@ -17,7 +17,7 @@ use consign_core::route::{DestinationName, Route, RouteTable, Rule, Template};
 
 use super::AwsConfig;
 use crate::TlsFiles;
-use crate::broker::{At, BrokerConfig, BrokerInternals, Destinations, Reach, RouteTarget, Target, Work};
+use crate::broker::{At, BrokerConfig, Destinations, Reach, RouteTarget, Target, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 use crate::section::order::OrderPromise;
@@ -71,68 +71,6 @@ fn needs_subscriber(routes: &RouteTable, destination: &DestinationName, topic: &
     };
     let rules: Vec<&Rule> = routes.rules().iter().filter(leads_here).collect();
     rules.is_empty() || rules.iter().any(|rule| !routes.has_optional_subscribers(rule))
-}
-
-impl BrokerInternals for AwsConfig {
-    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        preview_aws(&self.broker, &at.sender(), event, key)
-    }
-
-    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
-        let server = self.broker.connect.url();
-        vec![match self.broker.connect.service {
-            Service::Sqs => RouteTarget::Queue { server, name: key },
-            Service::Sns => RouteTarget::Topic { server, name: key },
-        }]
-    }
-
-    fn check_order(&self, At { config, name }: At<'_>, promise: OrderPromise) -> Vec<Finding> {
-        let noun = self.broker.connect.service.noun();
-        let check = |rule: &Rule| {
-            let subject = format!("route {:?}", rule.event_type);
-            let key = rule.key.to_string();
-            if is_fifo(&key) {
-                let cause = format!("several requests to the {noun} {key:?} are in flight at once");
-                // FIFO keeps the order of arrival, which is safe only if the relay waits for each confirm.
-                return (promise == OrderPromise::InSequence).then(|| promise.warn(subject, &cause, None));
-            }
-            let step = format!("use a FIFO {noun}, whose name ends in .fifo");
-            Some(promise.warn(subject, &format!("{key:?} is a standard {noun}"), Some(&step)))
-        };
-        config.routes.rules().iter().filter(|rule| rule.destination == *name).filter_map(check).collect()
-    }
-
-    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
-        if self.broker.route_keys().contains(&key) {
-            return Ok(None);
-        }
-        let service = self.broker.connect.service;
-        let mut broker = aws::AwsBroker::new(self.broker.connect.clone());
-        let missing_code = match service {
-            Service::Sqs => {
-                broker.queues.push(aws::Queue::new(key));
-                "queue-missing"
-            }
-            Service::Sns => {
-                broker.topics.push(key.into());
-                "topic-missing"
-            }
-        };
-        Ok(Some(TargetProbe {
-            admin: Box::new(Administration::new(broker)),
-            noun: service.noun(),
-            missing_code,
-        }))
-    }
-
-    fn try_login<'a>(&'a self, _: At<'a>) -> Work<'a, LoginAnswer> {
-        Box::pin(async move { try_aws_login(self.broker.clone()).await })
-    }
-
-    fn subscribed_keys(&self, queue: &str) -> Vec<&str> {
-        let declared = self.broker.queue(queue).into_iter();
-        declared.flat_map(|it| it.topics.iter().chain([&it.name])).map(String::as_str).collect()
-    }
 }
 
 impl BrokerConfig for AwsConfig {
@@ -228,5 +166,65 @@ impl BrokerConfig for AwsConfig {
 
     fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
         Ok(Some(Box::new(self.administration())))
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        preview_aws(&self.broker, &at.sender(), event, key)
+    }
+
+    fn route_targets(&self, key: String) -> Vec<RouteTarget> {
+        let server = self.broker.connect.url();
+        vec![match self.broker.connect.service {
+            Service::Sqs => RouteTarget::Queue { server, name: key },
+            Service::Sns => RouteTarget::Topic { server, name: key },
+        }]
+    }
+
+    fn check_order(&self, At { config, name }: At<'_>, promise: OrderPromise) -> Vec<Finding> {
+        let noun = self.broker.connect.service.noun();
+        let check = |rule: &Rule| {
+            let subject = format!("route {:?}", rule.event_type);
+            let key = rule.key.to_string();
+            if is_fifo(&key) {
+                let cause = format!("several requests to the {noun} {key:?} are in flight at once");
+                // FIFO keeps the order of arrival, which is safe only if the relay waits for each confirm.
+                return (promise == OrderPromise::InSequence).then(|| promise.warn(subject, &cause, None));
+            }
+            let step = format!("use a FIFO {noun}, whose name ends in .fifo");
+            Some(promise.warn(subject, &format!("{key:?} is a standard {noun}"), Some(&step)))
+        };
+        config.routes.rules().iter().filter(|rule| rule.destination == *name).filter_map(check).collect()
+    }
+
+    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
+        if self.broker.route_keys().contains(&key) {
+            return Ok(None);
+        }
+        let service = self.broker.connect.service;
+        let mut broker = aws::AwsBroker::new(self.broker.connect.clone());
+        let missing_code = match service {
+            Service::Sqs => {
+                broker.queues.push(aws::Queue::new(key));
+                "queue-missing"
+            }
+            Service::Sns => {
+                broker.topics.push(key.into());
+                "topic-missing"
+            }
+        };
+        Ok(Some(TargetProbe {
+            admin: Box::new(Administration::new(broker)),
+            noun: service.noun(),
+            missing_code,
+        }))
+    }
+
+    fn try_login<'a>(&'a self, _: At<'a>) -> Work<'a, LoginAnswer> {
+        Box::pin(async move { try_aws_login(self.broker.clone()).await })
+    }
+
+    fn subscribed_keys(&self, queue: &str) -> Vec<&str> {
+        let declared = self.broker.queue(queue).into_iter();
+        declared.flat_map(|it| it.topics.iter().chain([&it.name])).map(String::as_str).collect()
     }
 }
