@@ -57,8 +57,6 @@ macro_rules! brokers {
     )*) => {
         /// A validated `[destination.NAME]`. It dereferences to [`BrokerConfig`].
         #[derive(Clone, Debug)]
-        // Programs that were written before the feature existed match on all other variants.
-        #[cfg_attr(any(feature = "aws", feature = "kafka"), non_exhaustive)]
         pub enum DestinationConfig {
             $($(#[cfg(feature = $feature)])? #[doc = concat!("`type = \"", $name, "\"`")] $variant(Box<$config>),)*
         }

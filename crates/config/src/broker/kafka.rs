@@ -26,7 +26,6 @@ const SYSTEM_TOPICS: [&str; 4] =
 
 /// A Kafka cluster, and the topics and groups that it must have.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct KafkaConfig {
     /// The producer's options, which include those for connecting.
     pub options: DestinationOptions,
