@@ -24,7 +24,6 @@
 pub mod administration;
 mod consumer;
 pub mod dead_topic;
-pub mod derived_ids;
 pub mod destination;
 pub mod login;
 pub mod message_id;

@@ -186,11 +186,6 @@ impl RawBroker {
         }
     }
 
-    /// Returns whether this is a RocketMQ destination whose message ids differ from the event ids.
-    pub fn derives_message_ids(&self) -> bool {
-        matches!(self, Self::RocketMq(keys) if keys.message_ids.as_deref() == Some(rocketmq::DERIVED_IDS))
-    }
-
     /// Returns the `brokers` of RocketMQ topics.
     pub fn fixed_queues(&self) -> Option<rocketmq::classic::FixedQueues> {
         let Self::RocketMq(keys) = self else { return None };

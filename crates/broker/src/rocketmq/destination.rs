@@ -59,6 +59,8 @@ pub struct DestinationOptions {
     pub body_bytes_max: usize,
     /// How to handle an empty payload.
     pub empty_body: EmptyBody,
+    /// What the destination sends as the message id.
+    pub message_ids: MessageIds,
     /// The default CloudEvents `datacontenttype`; see [`crate::envelope::content_type`].
     pub content_type: String,
     /// The CloudEvents source.
@@ -75,14 +77,15 @@ impl DestinationOptions {
             accepted: Vec::new(),
             body_bytes_max: BODY_BYTES_MAX,
             empty_body: EmptyBody::Reject,
+            message_ids: MessageIds::EventId,
             content_type: "application/json".to_owned(),
             source: "consign".into(),
         }
     }
 
-    fn mapping(&self, message_ids: MessageIds) -> Mapping {
+    fn mapping(&self) -> Mapping {
         Mapping {
-            message_ids,
+            message_ids: self.message_ids,
             message_type: self.message_type,
             body_bytes_max: self.body_bytes_max,
             empty_body: self.empty_body,
@@ -93,14 +96,9 @@ impl DestinationOptions {
 }
 
 /// Returns the message that would be published for an event, without connecting.
-pub fn preview(
-    options: &DestinationOptions,
-    message_ids: MessageIds,
-    event: &Event,
-    topic: &str,
-) -> Result<WireMessage, String> {
+pub fn preview(options: &DestinationOptions, event: &Event, topic: &str) -> Result<WireMessage, String> {
     mapping::check_topic(topic)?;
-    let message = options.mapping(message_ids).convert(event, topic.into())?;
+    let message = options.mapping().convert(event, topic.into())?;
     let mut properties = vec![("message_id", message.message_id)];
     properties.extend((!message.keys.is_empty()).then(|| ("keys", message.keys.join(" "))));
     properties.extend(message.tag.map(|tag| ("tag", tag)));
@@ -116,17 +114,13 @@ pub fn preview(
 /// Like [`preview`], with the key that selects the queue when publishing without a proxy.
 pub fn preview_classic(
     options: &DestinationOptions,
-    message_ids: MessageIds,
     event: &Event,
     topic: &str,
 ) -> Result<WireMessage, String> {
-    Ok(WireMessage {
-        key: mapping::hash_key(event).map(str::to_owned),
-        ..preview(options, message_ids, event, topic)?
-    })
+    Ok(WireMessage { key: mapping::hash_key(event).map(str::to_owned), ..preview(options, event, topic)? })
 }
 
-/// A destination whose route keys are topics. The event id is the message id, so duplicates share one id.
+/// A destination whose route keys are topics. The message id depends only on the event id, so duplicates share one id.
 ///
 /// Normal messages are batched by topic. FIFO, delayed and quarantined messages are sent individually.
 pub struct RocketMqDestination {
@@ -153,7 +147,7 @@ impl RocketMqDestination {
     /// Starts connecting in the background. `origin` is the zero point of the relay's monotonic clock. Must
     /// be called on a tokio runtime. Fails if the options, such as the CA file, are invalid.
     pub async fn start(options: DestinationOptions, origin: Instant) -> Result<Self, StartError> {
-        let mapping = options.mapping(MessageIds::EventId);
+        let mapping = options.mapping();
         let DestinationOptions { connect, topics, accepted, .. } = options;
         let accepted: Arc<[StoredStatus]> = accepted.into();
         let producer = Producer::start(&connect, topics).await?;
@@ -166,11 +160,6 @@ impl RocketMqDestination {
             groups: MessageGroups::default(),
             single_request_slots: Semaphore::new(SINGLE_REQUESTS_MAX),
         })
-    }
-
-    pub(super) const fn with_derived_ids(mut self) -> Self {
-        self.mapping.message_ids = MessageIds::Derived;
-        self
     }
 
     /// Unregisters from the proxies. In-flight publishes continue.

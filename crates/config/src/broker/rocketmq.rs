@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 use std::time::Duration;
 
+use consign_broker::rocketmq::message_id::MessageIds;
 use consign_broker::rocketmq::{
     EmptyBody, Filter, Group, MessageType, StoredStatus, Subscription, Topic, TopicKind,
 };
@@ -44,8 +45,6 @@ const DELAY_MAX: u64 = 86_400;
 /// For how many seconds a proxy can hide a delivered message from other consumers.
 const INVISIBLE: std::ops::RangeInclusive<u64> = 10..=43_200;
 const REMOTING_TLS: [(&str, bool); 2] = [("verified", true), ("off", false)];
-/// The value of `message_ids` that gives messages ids in RocketMQ's own format, instead of their event ids.
-pub const DERIVED_IDS: &str = "rocketmq";
 
 /// A RocketMQ cluster and the topics and groups that it must have.
 #[derive(Clone, Debug)]
@@ -69,6 +68,8 @@ pub struct RocketMqConfig {
     pub accepted: Vec<StoredStatus>,
     /// How to handle an event with an empty payload.
     pub empty_body: EmptyBody,
+    /// Whether a message's id is the event id, or is derived in the format that RocketMQ's tools can open.
+    pub message_ids: MessageIds,
     /// Larger payloads are rejected before sending. `None` uses the broker's default limit.
     pub message_bytes_max: Option<usize>,
     pub topics: Vec<Topic>,
@@ -185,9 +186,9 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     let bodies = [("reject", EmptyBody::Reject), ("placeholder", EmptyBody::Placeholder)];
     let empty_body = raw.empty_body.as_deref().unwrap_or("reject");
     let empty_body = checker.choice(&format!("{key}.empty_body"), empty_body, &bodies);
-    if let Some(word) = &raw.message_ids {
-        checker.choice(&format!("{key}.message_ids"), word, &[("event_id", ()), (DERIVED_IDS, ())]);
-    }
+    let ids = [("event_id", MessageIds::EventId), ("rocketmq", MessageIds::Derived)];
+    let message_ids = raw.message_ids.as_deref().unwrap_or("event_id");
+    let message_ids = checker.choice(&format!("{key}.message_ids"), message_ids, &ids).unwrap_or_default();
     check_content_type(checker, key, raw.content_type.as_deref());
     let bytes_key = format!("{key}.message_bytes_max");
     let message_bytes_max = raw.message_bytes_max.map(|bytes| checker.within(&bytes_key, bytes, 1..=1 << 30));
@@ -231,6 +232,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         message_type: message_type?,
         accepted,
         empty_body: empty_body?,
+        message_ids,
         message_bytes_max,
         topics,
         groups,

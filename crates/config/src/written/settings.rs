@@ -59,8 +59,6 @@ pub struct PrivateSettings {
     pub provider_secret_files: Vec<String>,
     /// The `brokers` of the topics of each RocketMQ destination.
     pub fixed_queues: BTreeMap<String, FixedQueues>,
-    /// The destinations with `message_ids = "rocketmq"`.
-    pub derived_ids: BTreeSet<String>,
     content_types: BTreeMap<String, String>,
     /// The key templates of each destination's routes.
     route_keys: BTreeMap<String, Vec<String>>,
@@ -121,7 +119,6 @@ impl PrivateSettings {
             let Some(broker) = &destination.broker else { continue };
             settings.provider_secret_files.extend(broker.provider_secret_files());
             settings.fixed_queues.extend(broker.fixed_queues().map(|topics| (name.clone(), topics)));
-            settings.derived_ids.extend(broker.derives_message_ids().then(|| name.clone()));
             if let Some(content_type) = broker.content_type() {
                 settings.content_types.insert(name.clone(), content_type.to_owned());
             }

@@ -36,7 +36,6 @@ use self::request::{OutcomeSender, QueuedEvent};
 use super::DestinationOptions;
 use super::mapping::{Mapping, hash_key};
 use crate::custom::{Connector, CustomDestination, Opening};
-use crate::rocketmq::message_id::MessageIds;
 
 mod cluster;
 mod dispatcher;
@@ -76,13 +75,12 @@ pub struct ClassicConnector {
     /// Its `connect` is not used.
     pub options: DestinationOptions,
     pub placement: KeyPlacement,
-    pub message_ids: MessageIds,
 }
 
 impl Connector for ClassicConnector {
     fn open_destination<'a>(&'a self, sender: &'a str, origin: Instant) -> Opening<'a, CustomDestination> {
         Box::pin(async move {
-            let mapping = Mapping { source: sender.into(), ..self.options.mapping(self.message_ids) };
+            let mapping = Mapping { source: sender.into(), ..self.options.mapping() };
             // The relay's limit on publishes in flight bounds this channel. Waiting for room could reorder two
             // batches.
             let (arrivals, arrived) = mpsc::unbounded_channel();

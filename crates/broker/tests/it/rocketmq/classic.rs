@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use consign_broker::custom::{Connector, CustomDestination};
 use consign_broker::rocketmq::destination::classic::{ClassicConnector, KeyPlacement};
-use consign_broker::rocketmq::message_id::MessageIds;
 use consign_broker::rocketmq::{Admin, AdminOptions, DestinationOptions, Options};
 use consign_core::event::Event;
 use consign_core::outcome::Outcome;
@@ -45,12 +44,8 @@ impl Publisher {
             topics: vec![topic.to_owned()],
             ..DestinationOptions::new(Options::default())
         };
-        let mut connector = ClassicConnector {
-            admin: admin_of(name_server),
-            options,
-            placement: KeyPlacement::default(),
-            message_ids: MessageIds::EventId,
-        };
+        let mut connector =
+            ClassicConnector { admin: admin_of(name_server), options, placement: KeyPlacement::default() };
         change(&mut connector);
         let origin = Instant::now();
         let destination = connector.open_destination("test", origin).await.unwrap();

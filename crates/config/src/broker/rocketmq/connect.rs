@@ -62,6 +62,7 @@ pub(super) fn destination_options(config: &RocketMqConfig) -> anyhow::Result<Des
     options.message_type = config.message_type;
     options.accepted.clone_from(&config.accepted);
     options.empty_body = config.empty_body;
+    options.message_ids = config.message_ids;
     options.body_bytes_max = config.message_bytes_max.unwrap_or(options.body_bytes_max);
     Ok(options)
 }

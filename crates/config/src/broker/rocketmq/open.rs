@@ -15,11 +15,9 @@ use consign_broker::custom::CustomBroker;
 use consign_broker::envelope::WireMessage;
 use consign_broker::rocketmq::administration::{PublishPath, with_external_groups, with_publish_path};
 use consign_broker::rocketmq::dead_topic::DeadTopicCounter;
-use consign_broker::rocketmq::derived_ids::DerivedIdsConnector;
 use consign_broker::rocketmq::destination::classic::{ClassicConnector, KeyMoves, KeyPlacement};
 use consign_broker::rocketmq::destination::{preview as preview_rocketmq, preview_classic};
 use consign_broker::rocketmq::login::{try_classic_login, try_proxy_login};
-use consign_broker::rocketmq::message_id::MessageIds;
 use consign_broker::rocketmq::{
     Administration, DestinationOptions, Filter, MessageType, Topic, TopicKind, Topology,
 };
@@ -70,15 +68,6 @@ fn key_placement(At { config, name }: At<'_>) -> KeyPlacement {
             Some(OrderPromise::OneAtATime) => KeyMoves::Never,
         },
         fixed: config.settings().fixed_queues.get(name.as_str()).cloned().unwrap_or_default(),
-    }
-}
-
-/// Returns whether a message's id is the event id, or is derived in the format that RocketMQ's tools can open.
-fn message_ids(At { config, name }: At<'_>) -> MessageIds {
-    if config.settings().derived_ids.contains(name.as_str()) {
-        MessageIds::Derived
-    } else {
-        MessageIds::EventId
     }
 }
 
@@ -136,22 +125,11 @@ impl BrokerConfig for RocketMqConfig {
             if self.is_classic()
                 && let Some(admin) = admin(self)?
             {
-                let connector = ClassicConnector {
-                    admin,
-                    options,
-                    placement: key_placement(at),
-                    message_ids: message_ids(at),
-                };
+                let connector = ClassicConnector { admin, options, placement: key_placement(at) };
                 return Ok(Some(AnyBroker::Custom(CustomBroker::new(connector))));
             }
             let groups = self.groups.iter().map(|group| source_options(&options.connect, group)).collect();
-            let admin = admin(self)?;
-            Ok(Some(match message_ids(at) {
-                MessageIds::EventId => AnyBroker::RocketMq(Box::new(options), groups, admin.map(Box::new)),
-                MessageIds::Derived => {
-                    AnyBroker::Custom(CustomBroker::new(DerivedIdsConnector { options, groups, admin }))
-                }
-            }))
+            Ok(Some(AnyBroker::RocketMq(Box::new(options), groups, admin(self)?.map(Box::new))))
         })
     }
 
@@ -170,7 +148,7 @@ impl BrokerConfig for RocketMqConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         let preview = if self.is_classic() { preview_classic } else { preview_rocketmq };
         let options = self.destination_options(at).map_err(|error| error.to_string())?;
-        preview(&options, message_ids(at), event, key)
+        preview(&options, event, key)
     }
 
     fn route_targets(&self, key: String) -> Vec<RouteTarget> {

@@ -1,5 +1,7 @@
 //! A RocketMQ destination without `url`.
 
+use consign_broker::rocketmq::message_id::MessageIds;
+
 use super::*;
 
 fn classic(keys: &str) -> String {
@@ -27,7 +29,7 @@ fn the_brokers_of_a_topic_are_in_the_order_of_the_java_client() {
 
 #[test]
 fn message_ids_are_derived_only_on_request() {
-    let derives = |keys: &str| read(&classic(keys)).unwrap().settings().derived_ids.contains("points");
+    let derives = |keys: &str| cluster(&classic(keys)).message_ids == MessageIds::Derived;
 
     assert!(derives("message_ids = 'rocketmq'"));
     assert!(!derives("message_ids = 'event_id'") && !derives(""));
