@@ -27,7 +27,6 @@ mod rebinding;
 mod requeue;
 pub mod resend;
 mod server;
-pub mod single_active;
 mod topology;
 
 pub use administration::Administration;

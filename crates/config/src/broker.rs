@@ -7,7 +7,6 @@
 //! - `<name>/open.rs`: its implementation of [`BrokerConfig`], which converts the config to the adapter's options.
 //!   Every request to a broker is made by the adapter, in `consign_broker`.
 
-use consign::adapters::{AnyBroker, AnyDestination};
 use consign_core::relay::RelaySettings;
 use toml::Spanned;
 use toml::de::DeValue;
@@ -159,20 +158,6 @@ brokers! {
     "sns" => Sns(sqs::AwsConfig) in sns reads Queues if "aws",
     "embedded" => Embedded(embedded::EmbeddedConfig) in embedded reads Queues,
     "http" => Http(consign::effects::Options) in http reads Nothing,
-}
-
-impl DestinationConfig {
-    /// Returns a separate broker for reading `queue`, if that needs settings that [`AnyBroker`] has no field for.
-    pub(crate) fn broker_of_queue(&self, queue: &str) -> anyhow::Result<Option<AnyBroker>> {
-        if let Self::RabbitMq(config) = self { config.single_active_broker(queue) } else { Ok(None) }
-    }
-
-    /// Gives a started destination the settings that [`AnyBroker`] has no field for.
-    pub(crate) fn configure(&self, destination: &mut AnyDestination) {
-        if let (Self::RabbitMq(config), AnyDestination::RabbitMq(destination)) = (self, destination) {
-            consign_broker::rabbitmq::publisher::keep_bindings(destination, &config.topology);
-        }
-    }
 }
 
 impl RawBroker {

@@ -72,8 +72,7 @@ impl Broker {
             let Some(broker) = destination.open(At { config, name }).await? else { continue };
             if publishes_to(name) {
                 let started = broker.destination(&At { config, name }.sender(), clock).await;
-                let mut started = started.with_context(|| format!("destination {name}"))?;
-                destination.configure(&mut started);
+                let started = started.with_context(|| format!("destination {name}"))?;
                 destinations.insert(name.clone(), Arc::new(started));
             }
             brokers.insert(name.clone(), broker);
@@ -97,14 +96,11 @@ impl Broker {
     }
 
     /// Describes the queue that `consumer` reads. Fails for an external consumer.
-    fn reader(&self, config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<Reader> {
+    fn reader(&self, consumer: &ConsumerConfig) -> anyhow::Result<Reader> {
         consumer.require_own()?;
         let broker = self.brokers.get(&consumer.source).context("the consumer's source is not a broker")?;
-        let destination = config.destinations.get(&consumer.source);
-        // A RabbitMQ queue with a single active consumer needs a connector of its own.
-        let of_queue = destination.map_or(Ok(None), |it| it.broker_of_queue(&consumer.queue))?;
         Ok(Reader {
-            broker: of_queue.unwrap_or_else(|| broker.clone()),
+            broker: broker.clone(),
             broker_name: consumer.source.to_string(),
             consumer: consumer.consumer.name().into(),
             queue: consumer.queue.clone(),

@@ -92,7 +92,7 @@ impl AnyDestination {
     pub(crate) fn binding_failure(&self) -> Option<String> {
         match self {
             #[cfg(feature = "rabbitmq")]
-            Self::RabbitMq(destination) => consign_broker::rabbitmq::publisher::binding_failure(destination),
+            Self::RabbitMq(destination) => destination.binding_failure(),
             Self::Custom(destination) => destination.binding_failure(),
             #[cfg(feature = "rocketmq")]
             Self::RocketMq(_) => None,

@@ -385,10 +385,7 @@ impl<DB: Supported> Consign<DB> {
                 BrokerNeeds { subscriptions: &subscriptions, declares, relay: &options.settings, stop };
             let opened = broker.open(needs).await?;
             let (broker_name, key) = broker.route();
-            let mut destination = opened.destination(&name, clock).await?;
-            if declares {
-                broker.keep_declared(&mut destination, &subscriptions);
-            }
+            let destination = opened.destination(&name, clock).await?;
             destinations.insert(DestinationName::new(broker_name), Arc::new(destination));
             routes = route_all_to(DestinationName::new(broker_name), key);
             queues = readers(&subscriptions, broker_name, &opened);

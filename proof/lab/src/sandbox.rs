@@ -204,7 +204,12 @@ impl Sandbox {
             }
             Broker::RabbitMq(address) => {
                 let connect = address.rabbitmq()?;
-                let options = rabbitmq::SourceOptions { connect, queue: self.name.clone(), prefetch };
+                let options = rabbitmq::SourceOptions {
+                    connect,
+                    queue: self.name.clone(),
+                    prefetch,
+                    is_single_active: false,
+                };
                 AnySource::RabbitMq(Box::new(rabbitmq::RabbitMqSource::new(options)))
             }
             Broker::RocketMq(cluster) => {

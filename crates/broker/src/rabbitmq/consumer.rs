@@ -35,6 +35,10 @@ pub struct SourceOptions {
     pub queue: String,
     /// Maximum number of unacknowledged deliveries, including those that wait for a retry.
     pub prefetch: NonZeroU16,
+    /// Whether the queue has a single active consumer, which must never be cancelled. The broker would give later
+    /// messages to the next consumer, while this one still holds earlier ones. Closing the connection instead
+    /// requeues those and activates the next consumer in one step.
+    pub is_single_active: bool,
 }
 
 /// A source that consumes from one queue. It reconnects automatically, and subscribes again if the broker
@@ -57,10 +61,6 @@ pub struct RabbitMqSource {
     failure: SourceFailure,
     /// Whether `failure` has been cleared since the consumer was opened.
     has_recovered: bool,
-    /// Whether the queue has a single active consumer, which must never be cancelled. The broker would give later
-    /// messages to the next consumer, while this one still holds earlier ones. Closing the connection instead
-    /// requeues those and activates the next consumer in one step.
-    is_single_active: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,7 +112,6 @@ impl RabbitMqSource {
             bytes_max: usize::MAX,
             failure,
             has_recovered: false,
-            is_single_active: false,
         }
     }
 
@@ -121,11 +120,6 @@ impl RabbitMqSource {
     #[must_use]
     pub fn holding(mut self, bytes_max: usize) -> Self {
         self.bytes_max = bytes_max;
-        self
-    }
-
-    pub(super) fn single_active(mut self) -> Self {
-        self.is_single_active = true;
         self
     }
 
@@ -326,7 +320,7 @@ impl Source for RabbitMqSource {
         self.state = SubscriptionState::Stopped(consumer);
         if let SubscriptionState::Stopped(Some(consumer)) = &mut self.state {
             consumer.keep_no_more();
-            if !self.is_single_active
+            if !self.options.is_single_active
                 && let Err(error) = consumer.cancel().await
             {
                 // The channel is closed, so the broker has already requeued its deliveries.
@@ -343,7 +337,7 @@ impl Source for RabbitMqSource {
     async fn close(mut self) {
         self.stop().await;
         let server = self.supervisor.server();
-        if !self.is_single_active
+        if !self.options.is_single_active
             && let SubscriptionState::Stopped(Some(consumer)) = self.take_state()
             && server.is_some_and(|server| server.nack_leaves_no_trace())
         {

@@ -49,6 +49,12 @@ pub struct DestinationOptions {
     /// Maximum body size; larger messages are rejected without being sent. `None` uses the default of the
     /// broker's version. Set this if you changed the broker's `max_message_size`.
     pub message_bytes_max: Option<usize>,
+    /// Omits the CloudEvents attributes, the headers for the aggregate and the business key, `timestamp` and
+    /// `app_id`. That saves RabbitMQ about a fifth of its time, but consign's own consumers need those headers.
+    pub lean_properties: bool,
+    /// The declared queues. Their bindings to `exchange` are declared again before the destination publishes on a new
+    /// connection, because the broker confirms a message that reaches only some of its queues.
+    pub topology: Topology,
 }
 
 impl DestinationOptions {
@@ -61,6 +67,8 @@ impl DestinationOptions {
             content_type: "application/json".to_owned(),
             source: "consign".into(),
             message_bytes_max: None,
+            lean_properties: false,
+            topology: Topology::default(),
         }
     }
 
@@ -70,19 +78,14 @@ impl DestinationOptions {
             content_type: self.content_type.clone(),
             source: Arc::clone(&self.source),
             headers_bytes_max: self.connect.frame_max as usize,
-            is_lean: false,
+            is_lean: self.lean_properties,
         }
     }
 }
 
 /// Returns the message that would be published for an event, without connecting.
-pub fn preview(
-    options: &DestinationOptions,
-    is_lean: bool,
-    event: &Event,
-    key: &str,
-) -> Result<WireMessage, String> {
-    let publication = Mapping { is_lean, ..options.mapping() }.publication(event, key.into())?;
+pub fn preview(options: &DestinationOptions, event: &Event, key: &str) -> Result<WireMessage, String> {
+    let publication = options.mapping().publication(event, key.into())?;
     check_size(&publication, options.message_bytes_max.unwrap_or(usize::MAX))?;
     let Publication { exchange, routing_key, properties, body } = publication;
     Ok(WireMessage {
@@ -116,18 +119,16 @@ pub struct RabbitMqDestination {
     origin: Instant,
     supervisor: Supervisor,
     message_bytes_max: Arc<AtomicUsize>,
-    /// Whether `message_bytes_max` follows the default of the broker's version.
-    has_default_size_limit: bool,
     /// The channels for ordinary messages. An entry is `None` while its channel is being opened.
     window: Vec<watch::Receiver<Option<Publisher>>>,
     /// One lock for each window channel. It is fair, so messages that wait for the channel keep their order.
     send_order_locks: [Semaphore; CHANNELS_MAX as usize],
     quarantine: Quarantine,
-    /// The bindings to declare on each new connection. There are none until [`keep_bindings`] is called.
+    /// The bindings to declare on each new connection.
     bindings: Arc<OwnBindings>,
     denied_keys: DeniedKeys,
-    /// The tasks that keep the publisher channels open. They stop when the destination is dropped.
-    channel_tasks: JoinSet<()>,
+    /// The tasks that keep the bindings and the publisher channels. They stop when the destination is dropped.
+    _tasks: JoinSet<()>,
 }
 
 impl RabbitMqDestination {
@@ -135,49 +136,43 @@ impl RabbitMqDestination {
     /// be called on a tokio runtime.
     pub fn new(options: DestinationOptions, origin: Instant) -> Self {
         let mapping = options.mapping();
-        let DestinationOptions { connect, channels, message_bytes_max, .. } = options;
+        let DestinationOptions { connect, channels, message_bytes_max, topology, .. } = options;
         let supervisor = Supervisor::start(connect.clone(), "publisher");
         // Until a connection shows the broker's version, assume the oldest one, which has the highest limit.
         let limit = Arc::new(AtomicUsize::new(
             message_bytes_max.unwrap_or_else(|| ServerRelease::rabbitmq(3, 10).message_bytes_max()),
         ));
-        let connections = supervisor.connection();
-        let bindings = Arc::new(OwnBindings::of(&Topology::default(), &mapping.exchange, connect.clone()));
-        let mut destination = Self {
+
+        // The channels get a connection from `OwnBindings::keep`, which first declares the bindings on it.
+        let bindings = Arc::new(OwnBindings::of(&topology, &mapping.exchange, connect.clone()));
+        let (bound, connections) = watch::channel(None);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(Arc::clone(&bindings).keep(supervisor.connection(), bound));
+        let mut window = Vec::new();
+        for _ in 0..channels.clamp(1, CHANNELS_MAX) {
+            let (slot, receiver) = watch::channel(None);
+            let default_limit = message_bytes_max.is_none().then(|| Arc::clone(&limit));
+            tasks.spawn(keep_channel(ConnectionWatch(connections.clone()), slot, default_limit));
+            window.push(receiver);
+        }
+
+        Self {
             mapping,
             origin,
             supervisor,
             message_bytes_max: limit,
-            has_default_size_limit: message_bytes_max.is_none(),
-            window: Vec::new(),
+            window,
             send_order_locks: std::array::from_fn(|_| Semaphore::new(1)),
             quarantine: Quarantine::new(connect),
             bindings,
             denied_keys: DeniedKeys::default(),
-            channel_tasks: JoinSet::new(),
-        };
-        destination.replace_channels(channels.clamp(1, CHANNELS_MAX).into(), &connections);
-        destination
-    }
-
-    /// Replaces the publisher channels with `count` new ones, which follow `connections`.
-    fn replace_channels(&mut self, count: usize, connections: &ConnectionWatch) {
-        self.channel_tasks = JoinSet::new();
-        self.window.clear();
-        for _ in 0..count {
-            let (slot, receiver) = watch::channel(None);
-            let limit = self.has_default_size_limit.then(|| Arc::clone(&self.message_bytes_max));
-            self.channel_tasks.spawn(keep_channel(connections.clone(), slot, limit));
-            self.window.push(receiver);
+            _tasks: tasks,
         }
     }
 
-    /// Omits the CloudEvents attributes, the headers for the aggregate and the business key, `timestamp` and
-    /// `app_id`. That saves RabbitMQ about a fifth of its time, but consign's own consumers need those headers.
-    #[must_use]
-    pub fn with_lean_properties(mut self) -> Self {
-        self.mapping.is_lean = true;
-        self
+    /// Returns why a queue of the topology may be missing messages now.
+    pub fn binding_failure(&self) -> Option<String> {
+        self.bindings.failure()
     }
 
     fn message(&self, publish: Publish) -> Result<Publication, Outcome> {
@@ -248,22 +243,6 @@ impl RabbitMqDestination {
             }
         }
     }
-}
-
-/// Makes the destination declare the topology's bindings to its exchange before it publishes on a new connection.
-pub fn keep_bindings(destination: &mut RabbitMqDestination, topology: &Topology) {
-    let connect = destination.quarantine.options.clone();
-    let bindings = Arc::new(OwnBindings::of(topology, &destination.mapping.exchange, connect));
-    // The channels now get a connection from `OwnBindings::keep`, which first declares the bindings on it.
-    let (bound, connections) = watch::channel(None);
-    destination.replace_channels(destination.window.len(), &ConnectionWatch(connections));
-    destination.channel_tasks.spawn(Arc::clone(&bindings).keep(destination.supervisor.connection(), bound));
-    destination.bindings = bindings;
-}
-
-/// Returns why a queue of [`keep_bindings`] may be missing messages now.
-pub fn binding_failure(destination: &RabbitMqDestination) -> Option<String> {
-    destination.bindings.failure()
 }
 
 fn clone_if_open(publisher: Option<&Publisher>) -> Option<Publisher> {

@@ -31,11 +31,10 @@ pub struct ResendFailure {
 /// Publishes the events in order, each with its routing key. If the whole call fails, nothing was published.
 pub async fn resend(
     options: &DestinationOptions,
-    is_lean: bool,
     queue: &str,
     events: &[(Event, String)],
 ) -> anyhow::Result<Vec<Result<(), ResendFailure>>> {
-    let mapping = Mapping { is_lean, exchange: String::new(), ..options.mapping() };
+    let mapping = Mapping { exchange: String::new(), ..options.mapping() };
     let connection = Connection::open(&options.connect).await?;
     let results = publish_all(&connection, &mapping, queue, events).await;
     connection.close(TIMEOUT).await;

@@ -55,7 +55,7 @@ impl Broker {
     fn describe_consumer(&self, config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<ConsumerSpec> {
         let handler = AnyConsumer::new(Arc::new(consumer.interpreter()));
         let mut spec =
-            ConsumerSpec::new(self.reader(config, consumer)?, handler, consumer_settings(config, consumer));
+            ConsumerSpec::new(self.reader(consumer)?, handler, consumer_settings(config, consumer));
         spec.dead_letters = self.dead_letters(consumer)?;
         if let Some(parked_max) = config.settings().parked_max.get(consumer.consumer.name()) {
             spec.parked_max = *parked_max;

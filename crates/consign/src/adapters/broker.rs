@@ -34,9 +34,6 @@ pub enum AnyBroker {
     Embedded(embedded::Queue),
     /// Any other broker.
     Custom(CustomBroker),
-    /// Like `RabbitMq`, with [lean properties](RabbitMqDestination::with_lean_properties).
-    #[cfg(feature = "rabbitmq")]
-    LeanRabbitMq(Box<rabbitmq::DestinationOptions>),
 }
 
 /// Why a broker cannot be used with the given settings.
@@ -61,11 +58,6 @@ impl AnyBroker {
             Self::RabbitMq(options) => {
                 let options = rabbitmq::DestinationOptions { source, ..*options.clone() };
                 AnyDestination::RabbitMq(Box::new(RabbitMqDestination::new(options, origin)))
-            }
-            #[cfg(feature = "rabbitmq")]
-            Self::LeanRabbitMq(options) => {
-                let destination = RabbitMqDestination::new(*options.clone(), origin);
-                AnyDestination::RabbitMq(Box::new(destination.with_lean_properties()))
             }
             #[cfg(feature = "rocketmq")]
             Self::RocketMq(options, ..) => {
@@ -101,11 +93,13 @@ impl AnyBroker {
     ) -> Result<AnySource, OpenError> {
         Ok(match self {
             #[cfg(feature = "rabbitmq")]
-            Self::RabbitMq(options) | Self::LeanRabbitMq(options) => {
+            Self::RabbitMq(options) => {
+                let mut declared = options.topology.queues.iter();
                 let options = rabbitmq::SourceOptions {
                     connect: options.connect.clone(),
                     queue: queue.into(),
                     prefetch,
+                    is_single_active: declared.any(|it| it.name == queue && it.single_active_consumer),
                 };
                 AnySource::RabbitMq(Box::new(RabbitMqSource::new(options).holding(held_bytes)))
             }

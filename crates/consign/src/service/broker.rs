@@ -16,7 +16,7 @@ use consign_core::relay::RelaySettings;
 
 use super::subscription::Subscriptions;
 use super::{Consign, StartError};
-use crate::adapters::{AnyBroker, AnyDestination};
+use crate::adapters::AnyBroker;
 use crate::dialect::Supported;
 use crate::shutdown::Shutdown;
 
@@ -89,37 +89,24 @@ impl ChosenBroker {
         }
     }
 
-    /// Makes a RabbitMQ destination restore the bindings that [`open`](Self::open) has declared. If one is deleted,
-    /// the broker still confirms the events that reach another queue, so the loss would go unnoticed.
-    #[cfg_attr(not(feature = "rabbitmq"), allow(unused_variables, clippy::unused_self))]
-    pub(super) fn keep_declared(&self, destination: &mut AnyDestination, subscriptions: &Subscriptions) {
-        #[cfg(feature = "rabbitmq")]
-        if let (Self::RabbitMq { exchange, .. }, AnyDestination::RabbitMq(destination)) = (self, destination)
-        {
-            consign_broker::rabbitmq::publisher::keep_bindings(
-                destination,
-                &topology(exchange, subscriptions),
-            );
-        }
-    }
-
     /// Validates the settings and declares the topology. An embedded broker always gets its queues.
     pub(super) async fn open(&self, needs: BrokerNeeds<'_>) -> Result<AnyBroker, StartError> {
         match self {
             #[cfg(feature = "rabbitmq")]
             Self::RabbitMq { url, exchange } => {
                 let connect = url.parse().map_err(StartError::BrokerUrl)?;
+                let mut options = rabbitmq::DestinationOptions::new(connect, exchange);
                 if needs.declares {
-                    let topology = topology(exchange, needs.subscriptions);
+                    options.topology = topology(exchange, needs.subscriptions);
                     let is_unavailable =
                         |error: &TopologyError| matches!(error, TopologyError::Unavailable(_));
                     let declaring =
                         crate::opening::retry_while_unavailable("broker", needs.stop, is_unavailable, || {
-                            topology.apply(&connect)
+                            options.topology.apply(&options.connect)
                         });
                     declaring.await.map_err(StartError::Topology)?;
                 }
-                Ok(AnyBroker::RabbitMq(Box::new(rabbitmq::DestinationOptions::new(connect, exchange))))
+                Ok(AnyBroker::RabbitMq(Box::new(options)))
             }
             #[cfg(feature = "rocketmq")]
             Self::RocketMq { url, name_servers, topic } => {

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use consign_amqp::{FieldTable, QueueDeclaration};
-use consign_broker::rabbitmq::publisher::{binding_failure, keep_bindings};
 use consign_broker::rabbitmq::{DestinationOptions, Queue, QueueKind, RabbitMqDestination};
 use consign_core::outcome::Outcome;
 use consign_core::ports::PublishMode;
@@ -19,10 +18,8 @@ use crate::events::{event, eventually};
 
 /// Returns a destination that binds `queue` to the fixture's exchange, with the key `own`.
 fn binding(fixture: &Fixture, options: DestinationOptions, queue: &str) -> RabbitMqDestination {
-    let mut destination = RabbitMqDestination::new(options, fixture.origin);
     let queue = Queue::durable(queue, QueueKind::Classic).bound_to(&fixture.exchange, "own");
-    keep_bindings(&mut destination, &topology_of(queue));
-    destination
+    RabbitMqDestination::new(DestinationOptions { topology: topology_of(queue), ..options }, fixture.origin)
 }
 
 /// Forwards a connection. While `is_fatal`, it answers `queue.bind` as a broker that crashes on it does.
@@ -79,11 +76,11 @@ async fn a_binding_that_closes_the_connection_is_reported_and_does_not_stop_publ
         accepting(&destination).await;
         let outcome = fixture.publish(&destination, event("a", "{}")).await;
         assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
-        let failure = binding_failure(&destination).unwrap();
+        let failure = destination.binding_failure().unwrap();
         assert!(failure.contains(&fixture.queue) && failure.contains("crash"), "{failure}");
 
         is_fatal.store(false, Ordering::Relaxed);
-        eventually("the end of the report", || ready(binding_failure(&destination).is_none())).await;
+        eventually("the end of the report", || ready(destination.binding_failure().is_none())).await;
         let outcome = fixture.publish_in(&destination, PublishMode::Window, event("b", "{}"), "own").await;
         assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
     }
@@ -103,10 +100,10 @@ async fn a_failure_on_the_quarantine_connection_is_reported_only_until_the_queue
         let outcome =
             fixture.publish_in(&destination, PublishMode::Quarantine, event("a", "{}"), "bound").await;
         assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
-        assert!(binding_failure(&destination).is_some());
+        assert!(destination.binding_failure().is_some());
 
         fixture.side.queue_declare(&queue, &declaration).await.unwrap();
 
-        eventually("the end of the report", || ready(binding_failure(&destination).is_none())).await;
+        eventually("the end of the report", || ready(destination.binding_failure().is_none())).await;
     }
 }

@@ -132,6 +132,7 @@ impl Fixture {
             connect: self.connect(),
             queue: self.queue.clone(),
             prefetch: NonZeroU16::new(prefetch).unwrap(),
+            is_single_active: false,
         })
     }
 

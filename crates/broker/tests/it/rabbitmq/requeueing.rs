@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use consign_amqp::{Channel, Connection, ConsumeOptions, FieldTable, Properties, QueueDeclaration, Verdict};
-use consign_broker::custom::Connector;
-use consign_broker::rabbitmq::single_active::single_active_connector;
-use consign_broker::rabbitmq::{Queue, QueueKind, Topology};
+use consign_broker::rabbitmq::{Queue, QueueKind, RabbitMqSource, SourceOptions, Topology};
 use consign_core::ports::Source;
 
 use super::fixture::{Fixture, Server, errors, finding, publish_raw, topology_of, unique, with_id};
@@ -194,9 +192,12 @@ async fn a_single_active_consumer_that_stops_hands_over_its_messages_in_order() 
     let classic = Server::all().map(|server| (server, FieldTable::new().with("x-queue-type", "classic")));
     for (server, arguments) in quorum_queues().into_iter().chain(classic) {
         let fixture = with_backlog(server, arguments.clone().with("x-single-active-consumer", true)).await;
-        let connector = single_active_connector(fixture.connect());
-        let mut active =
-            connector.open_source(&fixture.queue, 4.try_into().unwrap(), usize::MAX).await.unwrap();
+        let mut active = RabbitMqSource::new(SourceOptions {
+            connect: fixture.connect(),
+            queue: fixture.queue.clone(),
+            prefetch: 4.try_into().unwrap(),
+            is_single_active: true,
+        });
         let held = next(&mut active).await;
         let connection = Connection::open(&server.connect()).await.unwrap();
         let options = ConsumeOptions::new(10.try_into().unwrap());

@@ -5,12 +5,10 @@
 
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector, LoginAnswer, QueueRefusal};
-use consign_broker::custom::CustomBroker;
 use consign_broker::envelope::WireMessage;
 use consign_broker::rabbitmq::administration::try_login as try_rabbitmq_login;
 use consign_broker::rabbitmq::publisher::preview as preview_rabbitmq;
 use consign_broker::rabbitmq::resend::{ResendFailure, resend as resend_to_rabbitmq};
-use consign_broker::rabbitmq::single_active::single_active_connector;
 use consign_broker::rabbitmq::{
     Administration, ConnectOptions, DestinationOptions, Queue, QueueKind, Topology,
 };
@@ -31,20 +29,14 @@ impl RabbitMqConfig {
         connect_options(&self.url, &self.tls)
     }
 
-    /// Returns the broker through which to read `queue`, if that queue has a single active consumer.
-    pub(crate) fn single_active_broker(&self, queue: &str) -> anyhow::Result<Option<AnyBroker>> {
-        if !self.topology.queues.iter().any(|it| it.name == queue && it.single_active_consumer) {
-            return Ok(None);
-        }
-        Ok(Some(AnyBroker::Custom(CustomBroker::new(single_active_connector(self.connect()?)))))
-    }
-
     fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {
         let exchange = self.exchange().map_or("", |exchange| &exchange.name);
         let mut options = DestinationOptions::new(self.connect()?, exchange);
         options.channels = self.channels;
         options.content_type = at.config.settings().content_type(at.name);
         options.message_bytes_max = self.message_bytes_max;
+        options.lean_properties = self.lean_properties;
+        options.topology = self.topology.clone();
         options.source = at.sender().into();
         Ok(options)
     }
@@ -135,8 +127,7 @@ impl BrokerConfig for RabbitMqConfig {
                 tracing::error!(destination = %name, subject, text, fix, "the destination is misconfigured");
             }
             let options = self.destination_options(At { config, name })?;
-            let broker = if self.lean_properties { AnyBroker::LeanRabbitMq } else { AnyBroker::RabbitMq };
-            Ok(Some(broker(Box::new(options))))
+            Ok(Some(AnyBroker::RabbitMq(Box::new(options))))
         })
     }
 
@@ -177,7 +168,7 @@ impl BrokerConfig for RabbitMqConfig {
 
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         let options = self.destination_options(at).map_err(|error| error.to_string())?;
-        preview_rabbitmq(&options, self.lean_properties, event, key)
+        preview_rabbitmq(&options, event, key)
     }
 
     fn route_targets(&self, key: String) -> Vec<RouteTarget> {
@@ -199,9 +190,7 @@ impl BrokerConfig for RabbitMqConfig {
         queue: &'a str,
         events: &'a [(Event, String)],
     ) -> Work<'a, Vec<Result<(), ResendFailure>>> {
-        Box::pin(async move {
-            resend_to_rabbitmq(&self.destination_options(at)?, self.lean_properties, queue, events).await
-        })
+        Box::pin(async move { resend_to_rabbitmq(&self.destination_options(at)?, queue, events).await })
     }
 
     fn check_order(&self, at: At<'_>, _: OrderPromise) -> Vec<Finding> {

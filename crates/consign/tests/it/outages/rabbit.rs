@@ -60,7 +60,12 @@ impl Rabbit {
         let connect =
             ConnectOptions { host: address.ip().to_string(), port: address.port(), ..self.connect.clone() };
         let prefetch = NonZeroU16::new(10).unwrap();
-        RabbitMqSource::new(SourceOptions { connect, queue: self.queue.clone(), prefetch })
+        RabbitMqSource::new(SourceOptions {
+            connect,
+            queue: self.queue.clone(),
+            prefetch,
+            is_single_active: false,
+        })
     }
 
     /// Returns the number of messages that are waiting for a consumer.
