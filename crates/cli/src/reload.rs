@@ -72,7 +72,7 @@ struct Reloader {
 impl Reloader {
     fn new(arguments: ConfigArguments, running: &Config) -> (Self, Reloads) {
         let (reloaded, reloads) = watch::channel(None);
-        let secrets = SecretFiles::read(&arguments.config, &running.written);
+        let secrets = SecretFiles::read(arguments.file(), &running.written);
         (Self { arguments, running: running.written.clone(), secrets, reloaded }, reloads)
     }
 

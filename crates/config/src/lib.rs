@@ -83,9 +83,9 @@ use reconcile::ReconcileConfig;
 /// The `--config` option, shared by every command that reads a config.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ConfigArguments {
-    /// Path of the config file; relative paths in it are resolved from its directory.
-    #[arg(long, env = "CONSIGN_CONFIG", value_name = "FILE", default_value = "consign.toml", global = true)]
-    pub config: PathBuf,
+    /// Path of the config file; relative paths in it are resolved from its directory. Default: consign.toml.
+    #[arg(long, env = "CONSIGN_CONFIG", value_name = "FILE", global = true)]
+    config: Option<PathBuf>,
 }
 
 /// A validated config: all references resolve, all values are in range, and all templates and SQL are parsed.
@@ -190,6 +190,11 @@ pub struct SetupConfig {
 }
 
 impl ConfigArguments {
+    /// Returns the named file, or else `consign.toml`.
+    pub fn file(&self) -> &Path {
+        self.config.as_deref().unwrap_or(Path::new("consign.toml"))
+    }
+
     /// Loads the config with this process's environment variables. See [`Self::load_with`].
     pub fn load(&self) -> Result<Config, ConfigError> {
         self.load_with(&Environment::of_process())
@@ -204,15 +209,10 @@ impl ConfigArguments {
     /// Like [`Self::load_with`]. `owner` says which secrets must exist.
     fn load_as(&self, owner: Owner, environment: &Environment) -> Result<Config, ConfigError> {
         let overrides = Override::among(&environment.variables);
-        // Did the user name the file? `self.config` cannot tell `--config consign.toml` from the default, and a new
-        // field for that would break programs that build this struct.
-        let is_named = self.config != Path::new("consign.toml")
-            || environment.variables.contains_key("CONSIGN_CONFIG")
-            || std::env::args_os().any(|word| word == "--config" || word == "--config=consign.toml");
         let is_absent =
-            self.config.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound);
-        if is_named || !is_absent || overrides.is_empty() {
-            return Config::load_as(owner, &self.config, environment);
+            self.file().symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound);
+        if self.config.is_some() || !is_absent || overrides.is_empty() {
+            return Config::load_as(owner, self.file(), environment);
         }
         tracing::info!("there is no consign.toml in this directory: using only environment variables");
         Config::read_as(owner, &overrides, "environment", "", Path::new(""), environment)

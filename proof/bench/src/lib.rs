@@ -80,7 +80,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 }
 
 async fn measure(arguments: &Arguments) -> anyhow::Result<runner::Report> {
-    let file = &arguments.config.config;
+    let file = arguments.config.file();
     if let Benchmark::Effects(effects) = &arguments.benchmark
         && file.as_os_str() == "consign.toml"
         && !file.exists()

@@ -59,7 +59,7 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
 
 /// Builds the config section by section, and writes the file only if every step has succeeded.
 async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
-    let file = &arguments.config.config;
+    let file = arguments.config.file();
     ensure!(
         arguments.force || file.symlink_metadata().is_err(),
         Usage(format!("{} exists: pass --force to replace it, or --config for another file", file.display()))
@@ -190,7 +190,7 @@ fn report(
     preview: &MessagePreview,
     destination: ChosenDestination,
 ) -> anyhow::Result<Exit> {
-    let file = &arguments.config.config;
+    let file = arguments.config.file();
     let summary = draft.survey.as_ref().map(|survey| source::SourceSummary::new(config, survey));
     let outbox = &config.outboxes[0];
     let table = outbox.append_only.as_ref().map_or(outbox.table.as_str(), |it| it.table.as_str());

@@ -160,7 +160,7 @@ fn load(arguments: &Arguments, role: ProcessRole) -> anyhow::Result<Arc<Config>>
     check_role(&config, role)?;
     // DATABASE_URL alone makes a valid config, also in the wrong directory.
     ensure!(
-        !config.destinations.is_empty() || config.api.is_some() || arguments.config.config.exists(),
+        !config.destinations.is_empty() || config.api.is_some() || arguments.config.file().exists(),
         "there is no consign.toml in this directory, and no variable declares a destination: change to the config's \
          directory, pass --config FILE, or run `consign init`"
     );

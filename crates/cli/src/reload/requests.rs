@@ -62,7 +62,7 @@ impl Reloader {
     async fn replace_config(&mut self) -> anyhow::Result<Vec<String>> {
         let (config, changes) = load_changes(&self.arguments, &self.running)?;
         check_new_outboxes(&self.running, &config).await?;
-        self.secrets = SecretFiles::read(&self.arguments.config, &config.written);
+        self.secrets = SecretFiles::read(self.arguments.file(), &config.written);
         self.running = config.written.clone();
         self.reloaded.send_replace(Some(config));
         Ok(changes)

@@ -62,7 +62,7 @@ async fn compare(
     draft.notes.extend(shared_consumer_note(&new, &records));
 
     let table = config.outboxes[0].append_only.as_ref().map_or(outbox.mapping().table(), |it| &it.table);
-    let is_own = ReplacedConfig::read(&arguments.config.config).names_table(table.as_str(), names);
+    let is_own = ReplacedConfig::read(arguments.config.file()).names_table(table.as_str(), names);
     if draft.new_table.is_some() || is_own {
         return Ok(());
     }

@@ -40,7 +40,7 @@ impl OwnTable {
         names: &[String],
         records: &[RelayedTable],
     ) -> Self {
-        let in_folder = folder(&arguments.config.config).canonicalize().unwrap_or_default();
+        let in_folder = folder(arguments.config.file()).canonicalize().unwrap_or_default();
         let folder_name = in_folder.file_name().unwrap_or_default().to_string_lossy();
         let service = plain_name(arguments.name.as_deref().unwrap_or(&folder_name));
 

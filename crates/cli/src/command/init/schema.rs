@@ -128,7 +128,7 @@ fn choose_among_used(
     names: &[String],
     in_use: &[&str],
 ) -> anyhow::Result<Option<String>> {
-    let configured = ReplacedConfig::read(&arguments.config.config).schema;
+    let configured = ReplacedConfig::read(arguments.config.file()).schema;
     if configured.as_deref().is_some_and(|schema| in_use.contains(&schema)) {
         return Ok(configured);
     }

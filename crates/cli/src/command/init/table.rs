@@ -215,7 +215,7 @@ async fn earlier_choice<'n>(
         |name: &str| draft.written_schema.as_ref().is_some_and(|it| names.contains(&format!("{it}.{name}")));
     let candidates: Vec<&str> = outboxes.iter().copied().filter(|name| !is_hidden(name)).collect();
 
-    let replaced = ReplacedConfig::read(&arguments.config.config);
+    let replaced = ReplacedConfig::read(arguments.config.file());
     if let Some(named) = candidates.iter().copied().find(|name| replaced.names_table(name, names)) {
         return Some(named);
     }
