@@ -89,7 +89,7 @@ struct SecretFiles(Vec<(PathBuf, Option<Vec<u8>>)>);
 impl SecretFiles {
     fn read(config: &Path, written: &Written) -> Self {
         let folder = config.parent().unwrap_or(Path::new(""));
-        let files = written.provider_secret_files().into_iter().map(|file| folder.join(file));
+        let files = written.provider_secret_files().iter().map(|file| folder.join(file));
         // A pipe can be read only once.
         Self(
             files

@@ -161,22 +161,6 @@ brokers! {
 }
 
 impl RawBroker {
-    /// Returns `content_type` for the types whose validated config has no field for it.
-    pub fn content_type(&self) -> Option<&str> {
-        match self {
-            Self::RabbitMq(keys) => keys.content_type.as_deref(),
-            Self::RocketMq(keys) => keys.content_type.as_deref(),
-            Self::Kafka(keys) => keys.content_type.as_deref(),
-            _ => None,
-        }
-    }
-
-    /// Returns the `brokers` of RocketMQ topics.
-    pub fn fixed_queues(&self) -> Option<rocketmq::classic::FixedQueues> {
-        let Self::RocketMq(keys) = self else { return None };
-        Some(rocketmq::classic::fixed_queues(keys))
-    }
-
     /// Returns the files with an HTTP provider's credentials.
     pub fn provider_secret_files(&self) -> Vec<String> {
         let Self::Http(keys) = self else { return Vec::new() };

@@ -70,6 +70,13 @@ pub struct ConsumerConfig {
     pub retry_delay: Duration,
     /// The route for dead letters. `None` stores them in `consign_dead_delivery`.
     pub dead_letter: Option<Route>,
+    /// Maximum number of parked deliveries.
+    pub parked_max: u32,
+    /// Whether the consumer has `ordered = true`.
+    pub is_ordered: bool,
+    /// Whether `push_to` is a URL, and not the name of a destination.
+    pub pushes_to_url: bool,
+    pub records: applied::ConsumerRecords,
 }
 
 impl ConsumerConfig {
@@ -120,6 +127,10 @@ pub struct ConsumerContext<'a> {
     pub destinations: &'a Destinations,
     /// The names of all destinations, including invalid ones.
     pub names: &'a [&'a str],
+    /// The names of the consumers whose `push_to` is a URL.
+    pub url_consumers: &'a [String],
+    /// The names of `[database.NAME]`.
+    pub databases: &'a [&'a str],
     pub inbox: &'a InboxConfig,
     pub outboxes: &'a [OutboxConfig],
 }
@@ -151,6 +162,8 @@ fn consumer(
     context: &ConsumerContext<'_>,
 ) -> Option<ConsumerConfig> {
     let name = checker.required_name(&format!("{key}.name"), raw.name.take(), "points-award");
+    let pushes_to_url = name.as_ref().is_some_and(|name| context.url_consumers.contains(name));
+    let records = applied::read_records(checker, key, &raw, context.databases);
     let handling = handling::handling(checker, key, &mut raw, context);
     let compares_content = handling::default_comparison(&mut raw, &handling);
     let is_ordered = raw.ordered;
@@ -185,8 +198,7 @@ fn consumer(
     ];
     let on_conflict = checker.choice(&format!("{key}.on_conflict"), &raw.on_conflict, &policies);
     let attempts_max = checker.within(&format!("{key}.attempts_max"), raw.attempts_max, 1..=1000);
-    // Only validated here. The value is read from `Config::settings`.
-    checker.within(&format!("{key}.parked_max"), raw.parked_max, 1..=1_000_000_u32);
+    let parked_max = checker.within(&format!("{key}.parked_max"), raw.parked_max, 1..=1_000_000);
     let retry_delay =
         checker.seconds(&format!("{key}.retry_delay_seconds"), raw.retry_delay_seconds, 0..=3600);
 
@@ -237,6 +249,10 @@ fn consumer(
         attempts_max,
         retry_delay,
         dead_letter,
+        parked_max,
+        is_ordered,
+        pushes_to_url,
+        records,
     })
 }
 

@@ -42,14 +42,13 @@ pub struct Sharing {
 impl Sharing {
     pub fn of(config: &Config) -> Self {
         const HELD_BYTES: usize = 64 << 20;
-        let settings = config.settings();
         let outboxes = config.outboxes.len();
         let needs_bound =
-            !settings.sets_held_bytes && outboxes * config.relay.settings.held_bytes > HELD_BYTES;
-        let polls_together = !settings.sets_poll_max && outboxes >= MANY_OUTBOXES;
+            !config.relay.sets_held_bytes && outboxes * config.relay.settings.held_bytes > HELD_BYTES;
+        let polls_together = !config.relay.sets_poll_max && outboxes >= MANY_OUTBOXES;
         Self {
             // An `[[outbox]]` with `each` stands for a list of outboxes, even if that list has only one item now.
-            names_outboxes: settings.has_each || outboxes > 1,
+            names_outboxes: config.has_each || outboxes > 1,
             held_bytes: needs_bound.then_some(HELD_BYTES),
             own_poll_max: polls_together.then_some(Duration::from_secs(30)),
         }
@@ -58,7 +57,7 @@ impl Sharing {
 
 /// Returns the age at which running processes purge markers, if they do.
 pub fn background_marker_retention(config: &Config) -> Option<Duration> {
-    config.inbox.retention.filter(|_| config.settings().purges_markers && config.needs_markers())
+    config.inbox.retention.filter(|_| config.inbox.purges_in_background && config.needs_markers())
 }
 
 /// Returns the names under which the config's consumers and their handlers store markers. The `push_to` handler
@@ -72,16 +71,6 @@ pub fn marker_names(config: &Config) -> BTreeSet<String> {
 /// Returns the config file of the service in `[database.NAME]`, if that section names one.
 pub fn other_config_file<'c>(config: &'c Config, name: &str) -> Option<&'c std::path::Path> {
     config.neighbours.get(name)?.config.as_deref()
-}
-
-/// Returns the interval of continuous verification, unless it is turned off.
-pub fn verification_interval(config: &Config) -> Option<Duration> {
-    Some(Duration::from_secs(config.settings().verify_seconds)).filter(|interval| !interval.is_zero())
-}
-
-/// Returns how long continuous verification waits for a record, after the consumer has taken the message.
-pub fn processing_time(config: &Config, consumer: &str) -> Duration {
-    Duration::from_secs(config.settings().processing_seconds.get(consumer).copied().unwrap_or(0))
 }
 
 /// Returns a hash of the routes, the bindings and the consumers' keys of these configs, which continuous
@@ -147,25 +136,10 @@ pub fn delivery_delay(destination: &DestinationConfig) -> Option<Duration> {
     destination.delivery_delay()
 }
 
-/// Returns where the service behind a consumer records its messages, if the config says so.
-pub fn applied<'c>(config: &'c Config, consumer: &str) -> Option<&'c Applied> {
-    config.settings().applied.get(consumer)
-}
-
-/// Returns the consumer's `keeps_records`. With `push_to`, that describes the handler.
-pub fn keeps_records(config: &Config, consumer: &str) -> bool {
-    !config.settings().without_records.contains(consumer)
-}
-
-/// Returns the `name` and the `former_name` of each renamed consumer.
-pub fn former_names(config: &Config) -> impl Iterator<Item = (&String, &String)> {
-    config.settings().former_names.iter()
-}
-
 /// Replaces each name of a renamed consumer with its `former_name`, by which the config and the tables know it.
 pub fn use_stored_names<'n>(config: &Config, names: impl IntoIterator<Item = &'n mut String>) {
     for name in names {
-        if let Some(former) = config.settings().former_names.get(name) {
+        if let Some(former) = config.former_names.get(name) {
             name.clone_from(former);
         }
     }

@@ -79,6 +79,7 @@ use parsing::overlay::Override;
 use parsing::source::ParsedText;
 use parsing::text;
 use reconcile::ReconcileConfig;
+use section::push::direct::DirectConsumer;
 
 /// The `--config` option, shared by every command that reads a config.
 #[derive(Clone, Debug, clap::Args)]
@@ -95,6 +96,8 @@ pub struct Config {
     pub store: StoreConfig,
     /// The outbox tables. Never empty.
     pub outboxes: Vec<OutboxConfig>,
+    /// Whether an `[[outbox]]` entry has `each`.
+    pub has_each: bool,
     /// The table of deduplication records.
     pub inbox: InboxConfig,
     /// The relay and its retry policy.
@@ -105,8 +108,12 @@ pub struct Config {
     pub destinations: BTreeMap<DestinationName, DestinationConfig>,
     /// The rules that map event types to destinations.
     pub routes: RouteTable,
-    /// The consumers that read a queue. See also [`Self::direct_consumers`].
+    /// The consumers that read a queue.
     pub consumers: Vec<ConsumerConfig>,
+    /// The consumers that have `push_to` and no `source`, by name.
+    pub direct_consumers: BTreeMap<String, DirectConsumer>,
+    /// The `former_name` of each renamed consumer, by its `name`.
+    pub former_names: BTreeMap<String, String>,
     /// The service that resolves RocketMQ transactional messages.
     pub transaction: Option<TransactionConfig>,
     /// The Redis duplicate filter.
@@ -148,7 +155,7 @@ impl Config {
     /// Returns the outbox that stores pushed messages, if a consumer has `push_to`.
     pub fn push_outbox(&self) -> Option<&OutboxConfig> {
         self.consumers.iter().find_map(ConsumerConfig::push_to)?;
-        let named = self.settings().push_outbox.as_ref();
+        let named = self.inbox.push_outbox.as_ref();
         let mut in_home = self.outboxes.iter().filter(|outbox| outbox.database.is_none());
         in_home.find(|outbox| named.is_none_or(|name| *name == outbox.name))
     }
@@ -265,25 +272,18 @@ impl Config {
         directory: &Path,
         environment: &Environment,
     ) -> Result<Self, ConfigError> {
-        let (mut raw, source) = ParsedText::read(file, text, overrides, raw::deserialize)?;
+        let (raw, source) = ParsedText::read(file, text, overrides, raw::deserialize)?;
         let mut checker = Checker::new(&source, environment, directory, owner);
-        let former_names = consumer::former_name::apply(&mut checker, &mut raw);
         let config = section::check(&mut checker, raw);
         checker.check_readers(Path::new(file));
         let (problems, mut findings) = checker.into_reports();
         match config {
-            Some(mut config) if problems.is_empty() => {
-                config.written.settings.former_names = former_names;
+            Some(config) if problems.is_empty() => {
                 findings.extend(section::order::findings(&config));
                 Ok(Self { findings, ..config })
             }
             _ => Err(ConfigError::new(problems)),
         }
-    }
-
-    /// Returns the PostgreSQL channel on which producers notify the relay.
-    pub fn listen_channel(&self) -> Option<String> {
-        self.settings().listen_channel.clone()
     }
 }
 

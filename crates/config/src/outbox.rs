@@ -62,6 +62,9 @@ pub struct OutboxConfig {
     pub ids: IdSettings,
     /// Whether a row is kept or deleted once it is sent.
     pub on_sent: OnSent,
+    /// The type of the payload column that `migrate` creates. With `None`, it is text where the JSON type would
+    /// change payloads.
+    pub payload_type: Option<PayloadType>,
     /// Events with a larger payload are marked DEAD without reading the payload.
     pub payload_bytes_max: Option<u64>,
     /// How long sent rows are kept. `None` keeps them forever.
@@ -69,6 +72,12 @@ pub struct OutboxConfig {
     /// The table of `[outbox.source]` or `[outbox.append_only]`. Its failed events go to `table`, which is then its
     /// retry table.
     pub append_only: Option<SourceTable>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PayloadType {
+    Json,
+    Text,
 }
 
 impl OutboxConfig {
@@ -128,9 +137,9 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
     let ids = ids(checker, key, raw.id_prefix, &raw.id_bytes);
     let words = [("keep", OnSent::Keep), ("delete", OnSent::Delete)];
     let on_sent = checker.choice(&format!("{key}.on_sent"), &raw.on_sent, &words).unwrap_or_default();
-    if let Some(word) = &raw.payload_type {
-        checker.choice(&format!("{key}.payload_type"), word, &[("json", ()), ("text", ())]);
-    }
+    let types = [("json", PayloadType::Json), ("text", PayloadType::Text)];
+    let payload_type =
+        raw.payload_type.and_then(|word| checker.choice(&format!("{key}.payload_type"), &word, &types));
     let retention_days =
         raw.retention_days.map(|days| checker.within(&format!("{key}.retention_days"), days, 0..=DAYS_MAX));
     let payload_bytes_max = raw.payload_bytes_max.map(|bytes| {
@@ -146,6 +155,7 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
         statuses: status_words(checker, key, &raw.statuses),
         ids,
         on_sent,
+        payload_type,
         payload_bytes_max,
         retention: retention_days.map(days),
     }

@@ -25,6 +25,8 @@ const EVENT_FIELDS: [&str; 4] = ["event_id", "aggregate_id", "aggregate_type", "
 pub struct ReconcileConfig {
     /// The interval between automatic runs. With `None`, only `consign reconcile` starts a run.
     pub every: Option<Duration>,
+    /// The interval of continuous verification, unless it is turned off.
+    pub verify_every: Option<Duration>,
     /// Data newer than this is skipped, because its events may still be in flight.
     pub grace: Duration,
     /// The read rate limit. `None` means unlimited.
@@ -118,13 +120,14 @@ pub(crate) fn read_reconcile(
         checker.reject(&format!("reconcile.check[{index}].name"), text);
     }
 
-    checker.seconds("reconcile.verify_seconds", raw.verify_seconds, 0..=600);
+    let verify_every = checker.seconds("reconcile.verify_seconds", raw.verify_seconds, 0..=600);
     let every = raw
         .every_minutes
         .map(|minutes| checker.within("reconcile.every_minutes", minutes, 1..=DAYS_MAX * 24 * 60));
     let checks = raw.check.into_iter().enumerate();
     ReconcileConfig {
         every: every.map(Duration::from_mins),
+        verify_every: Some(verify_every).filter(|interval| !interval.is_zero()),
         grace: checker.seconds("reconcile.grace_seconds", raw.grace_seconds, 0..=DAYS_MAX * 86_400),
         rows_per_second: NonZeroU32::new(checker.within(
             "reconcile.rows_per_second",

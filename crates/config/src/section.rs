@@ -9,6 +9,7 @@
 //!
 //! The largest sections are in [`crate::outbox`], [`crate::consumer`], [`crate::broker`] and [`crate::reconcile`].
 
+use std::collections::BTreeMap;
 use std::mem::take;
 
 use consign_core::relay::RelaySettings;
@@ -45,18 +46,25 @@ pub mod transaction;
 ///
 /// A step takes the sections that it has read out of `raw`, so later steps must use its result.
 pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
-    let mut written = complete_defaults(checker, &mut raw);
+    let former_names = consumer::former_name::apply(checker, &mut raw);
+    let has_each = raw.outbox.iter().any(|outbox| outbox.each.is_some());
+    let written = complete_defaults(checker, &mut raw);
 
     let store = store::read_store(checker, raw.store.take());
     if let Some(store) = &store {
         checker.use_dialect_of(&store.database);
     }
-    written.settings.applied = consumer::applied::read_applied(checker, &raw);
     let (outboxes, inbox) = read_tables(checker, &mut raw, store.as_ref());
 
     let (relay, attempts) = read_relay(checker, &mut raw, store.as_ref(), &outboxes);
-    let policies = read_retry_policies(checker, &mut raw, relay.settings.retry, &written);
 
+    let databases: Vec<String> = raw.database.keys().cloned().collect();
+    let databases: Vec<&str> = databases.iter().map(String::as_str).collect();
+    let direct_consumers = push::direct::read_consumers(checker, &raw.consumer, &databases);
+    let policies = read_retry_policies(checker, &mut raw, relay.settings.retry, &direct_consumers);
+
+    let with_url = raw.consumer.iter().filter(|it| it.push_to.as_deref().is_some_and(push::is_url));
+    let url_consumers: Vec<String> = with_url.filter_map(|consumer| consumer.name.clone()).collect();
     let (destinations, names) = read_destinations(checker, &mut raw, &relay.settings);
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let transaction = transaction::read_transaction(checker, raw.transaction.take(), &destinations, &names);
@@ -64,6 +72,8 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
     let context = consumer::ConsumerContext {
         destinations: &destinations,
         names: &names,
+        url_consumers: &url_consumers,
+        databases: &databases,
         inbox: &inbox,
         outboxes: &outboxes,
     };
@@ -88,12 +98,15 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
     Some(Config {
         store: store?,
         outboxes,
+        has_each,
         inbox,
         relay,
         attempts,
         destinations,
         routes,
         consumers,
+        direct_consumers,
+        former_names,
         transaction,
         filter,
         api,
@@ -109,13 +122,12 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
 
 /// Expands `each`, and adjusts the defaults that depend on other sections. Returns the values that a reload compares.
 fn complete_defaults(checker: &mut Checker<'_>, raw: &mut Raw) -> Written {
-    let has_each = raw.outbox.iter().any(|outbox| outbox.each.is_some());
     raw.outbox = outbox::each::expand(checker, take(&mut raw.outbox));
     relay::fit_window(checker, raw);
     push::select_order(checker, raw);
 
     let mut written = Written::of(raw);
-    written.record_outbox_entries(checker, has_each);
+    written.record_outbox_entries(checker);
     written
 }
 
@@ -164,7 +176,7 @@ fn read_retry_policies(
     checker: &mut Checker<'_>,
     raw: &mut Raw,
     relay: RetryPolicy,
-    written: &Written,
+    direct: &BTreeMap<String, push::direct::DirectConsumer>,
 ) -> route::Policies {
     let with_retry = push::destinations_with_retry(&raw.destination);
     let mut destinations = retry::take_destination_policies(checker, &mut raw.destination, relay);
@@ -172,8 +184,9 @@ fn read_retry_policies(
 
     // A direct consumer (`push_to` without `source`) has a destination to itself, so its policy becomes that
     // destination's.
-    let direct = &written.settings.direct_consumers;
-    destinations.extend(pushes.iter().filter_map(|(name, retry)| Some((direct.get(name)?.clone(), *retry))));
+    destinations.extend(
+        pushes.iter().filter_map(|(name, retry)| Some((direct.get(name)?.destination.clone(), *retry))),
+    );
     route::Policies { relay, destinations, pushes }
 }
 

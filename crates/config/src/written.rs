@@ -5,18 +5,16 @@
 //!
 //! The same flat list of keys gives the hashes by which continuous verification notices a change of routing.
 
-mod settings;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use serde_json::Value;
 
+use crate::broker::RawBroker;
 use crate::checker::Checker;
 use crate::raw::Raw;
 use crate::section::push::direct::is_direct;
-use settings::PrivateSettings;
 
 /// A config as it is written, before validation.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
@@ -28,9 +26,9 @@ pub struct Written {
     outboxes: Vec<WrittenOutbox>,
     /// The name of the outbox that stores the messages of `push_to`.
     push_outbox: Option<String>,
-    /// The settings for which `Config` has no field. They are kept here only because a new field in `Config` would
-    /// break the programs that build it with a struct literal.
-    pub(crate) settings: PrivateSettings,
+    /// Whether the mode is exclusive or an outbox has a source table, which always has a leader.
+    has_leader: bool,
+    provider_secret_files: Vec<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -91,19 +89,22 @@ impl Written {
         let pushes = raw.consumer.iter().any(|consumer| consumer.push_to.is_some() && !is_direct(consumer));
         let in_home = raw.outbox.iter().find(|outbox| outbox.url.is_none()).map(|outbox| outbox.name.clone());
         let push_outbox = raw.inbox.push_outbox.clone().or(in_home).filter(|_| pushes);
+        let has_source_table = raw.outbox.iter().any(|it| it.source.is_some() || it.append_only.is_some());
+        let brokers = raw.destination.values().filter_map(|destination| destination.broker.as_ref());
+        let signing_files = raw.consumer.iter().flat_map(|consumer| consumer.signing_files.clone());
         Self {
             values: flat(&value),
             outboxes: outboxes.collect(),
             push_outbox,
-            settings: PrivateSettings::of(raw),
+            has_leader: raw.relay.mode == "exclusive" || has_source_table,
+            provider_secret_files: signing_files
+                .chain(brokers.flat_map(RawBroker::provider_secret_files))
+                .collect(),
         }
     }
 
-    /// Records what the expanded raw config no longer shows: whether an entry had `each`, whether
-    /// `relay.held_bytes` is written or a default, and the entry that each outbox comes from.
-    pub(crate) fn record_outbox_entries(&mut self, checker: &Checker<'_>, has_each: bool) {
-        self.settings.has_each = has_each;
-        self.settings.sets_held_bytes = checker.has("relay.held_bytes");
+    /// Records the entry that each outbox comes from, which the raw config no longer shows once `each` is expanded.
+    pub(crate) fn record_outbox_entries(&mut self, checker: &Checker<'_>) {
         for (index, outbox) in self.outboxes.iter_mut().enumerate() {
             outbox.entry = checker.outbox_key(index);
         }
@@ -116,8 +117,8 @@ impl Written {
         same.map(|outbox| outbox.name.clone()).collect()
     }
 
-    /// Hashes the keys that decide which consumer gets an event, and under which key it records the event. Earlier
-    /// releases compute the same hash, so its input must not change.
+    /// Hashes the keys that decide which consumer gets an event, and under which key it records the event. The hash is
+    /// stored, so its input must not change.
     pub(crate) fn hash_routing(&self, hasher: &mut impl Hasher) {
         let decides = |(key, _): &(&String, &String)| {
             let has_any = |names: &[&str]| key.split(['.', '[']).any(|part| names.contains(&part));
@@ -174,8 +175,8 @@ impl Written {
 
     /// Returns the files with the credentials of HTTP providers, as they are written. These secrets belong to the
     /// loaded config. All other clients read their files themselves.
-    pub fn provider_secret_files(&self) -> Vec<String> {
-        self.settings.provider_secret_files.clone()
+    pub fn provider_secret_files(&self) -> &[String] {
+        &self.provider_secret_files
     }
 
     /// Compares this config with `new`. Only reloadable values are shown, because the others may be secret.
@@ -189,7 +190,7 @@ impl Written {
             if before == after {
                 continue;
             }
-            let is_fixed = self.settings.has_leader && FIXED_IN_EXCLUSIVE_MODE.contains(&key.as_str());
+            let is_fixed = self.has_leader && FIXED_IN_EXCLUSIVE_MODE.contains(&key.as_str());
             if is_credential(key) {
                 changed.push(key.clone());
             } else if is_reloadable(key) && !is_fixed {

@@ -9,7 +9,6 @@ use std::time::Duration;
 use consign::metrics::catalog::{
     CONSUMER_EXTERNAL, LATE_EVENTS, MATCHED, QUEUE_MISSING, UNAPPLIED, VERIFIED,
 };
-use consign_config::internal::verification_interval;
 use consign_config::parts::store::connect::has_shards;
 use consign_operations::reconcile::continuous::Verifier;
 use consign_operations::reconcile::continuous::problem::VerificationProblemKind;
@@ -57,7 +56,7 @@ pub async fn run_continuously(dashboard: Arc<Dashboard>) {
 async fn verify_and_export(dashboard: &Dashboard, deployment: &Deployment) {
     let config = &deployment.config;
     let Ok(store) = deployment.store().await else { return };
-    let interval = verification_interval(config);
+    let interval = config.reconcile.verify_every;
     let mut verifier =
         interval.map(|interval| (Verifier::new(config, store, &dashboard.id, interval), interval));
 

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use consign_broker::admin::Lookup;
 use consign_broker::envelope;
-use consign_config::internal::{Sharing, applied};
+use consign_config::internal::Sharing;
 use consign_config::parts::store::connect::OutboxReader;
 use consign_config::{
     Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, StoreConfig, parts,
@@ -236,7 +236,7 @@ async fn open_receivers(
 
 /// Returns the `[database.NAME]` in which the service behind a consumer writes markers, if `applied` names one.
 fn marker_database<'c>(config: &'c Config, consumer: &str) -> Option<&'c str> {
-    applied(config, consumer).filter(|applied| applied.table.is_none())?.database.as_deref()
+    config.applied(consumer).filter(|applied| applied.table.is_none())?.database.as_deref()
 }
 
 /// Opens the marker table of each [`marker_database`].

@@ -7,7 +7,7 @@
 //! - `workloads` joins the counts of each consumer, and `processes` reads the reports of running processes.
 //! - `notes` collects what fits no table, and `summary` selects the worst of many outboxes.
 
-use consign_config::internal::{former_names, marker_names};
+use consign_config::internal::marker_names;
 use consign_config::parts::Store;
 use consign_config::parts::store::connect::has_shards;
 use consign_config::parts::store::transactions::judge as judge_transactions;
@@ -371,7 +371,7 @@ async fn read_problems(config: &Config, store: &Store) -> Result<Vec<Problem>, S
 }
 
 async fn read_changes(config: &Config, store: &Store, notes: &mut Notes) -> anyhow::Result<Vec<ProblemRow>> {
-    for (name, former) in former_names(config) {
+    for (name, former) in &config.former_names {
         notes.inform(format!("consumer {name:?} is shown under its former name {former:?}"));
     }
     let mut findings = diverted_declared_types(config);

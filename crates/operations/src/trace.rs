@@ -16,7 +16,6 @@ use std::time::{Duration, Instant, SystemTime};
 
 use consign_broker::admin::Lookup;
 use consign_config::Config;
-use consign_config::internal::keeps_records;
 use consign_core::delivery::Position;
 use consign_core::event::{Event, EventId, REPROCESSED_HEADER};
 use consign_core::relay::Order;
@@ -326,7 +325,7 @@ async fn trace_consumer(
     let mut report = LinkedReport::default();
     let mut lines = TraceLines::about(places.owner(&receiver.name), journey.event_id, &mut report);
     if receiver.consumer.is_external()
-        && !keeps_records(&receiver.config, receiver.consumer.consumer.name())
+        && !receiver.config.keeps_records(receiver.consumer.consumer.name())
         && journey.copies != BrokerCopies::None
     {
         lines.fact((Handoff::Effect, to.name), Evidence::Unknown, None, KEEPS_NO_RECORDS);

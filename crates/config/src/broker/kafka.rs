@@ -11,7 +11,7 @@ use consign_core::relay::RelaySettings;
 use self::keys::{Keys, RawGroup, RawTopic};
 use crate::checker::Checker;
 use crate::connection::tls::{TlsFiles, check_tls, tls_files};
-use crate::section::envelope::check_content_type;
+use crate::section::envelope::read_content_type;
 use crate::url::is_kafka;
 
 mod debezium;
@@ -72,7 +72,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
             checker.within(&format!("{key}.message_bytes_max"), bytes, 1000..=1_000_000_000);
     }
 
-    check_content_type(checker, key, raw.content_type.as_deref());
+    options.content_type = read_content_type(checker, key, raw.content_type);
     if let Some(raw) = raw.debezium {
         checker.forbid(key, &["content_type"], "has no effect in Debezium's format: remove it");
         options.debezium = Some(debezium::read(checker, &format!("{key}.debezium"), raw));

@@ -16,7 +16,7 @@ use toml::Value;
 
 use crate::checker::Checker;
 use crate::connection::tls::{TlsFiles, check_tls, tls_files};
-use crate::section::envelope::{check_content_type, check_short_string};
+use crate::section::envelope::{check_short_string, read_content_type};
 use crate::url::ConnectionUrl;
 
 mod binding;
@@ -42,6 +42,8 @@ pub struct RabbitMqConfig {
     pub channels: u8,
     /// Larger payloads are rejected before publishing. `None` leaves the limit to the broker.
     pub message_bytes_max: Option<usize>,
+    /// The content type of messages whose event names none.
+    pub content_type: String,
     /// The queues and exchanges to declare.
     pub topology: Topology,
     /// Whether the relay publishes to the first exchange in `topology`.
@@ -94,7 +96,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
 
     let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
     let channels = checker.within(&format!("{key}.channels"), raw.channels, 1..=CHANNELS_MAX);
-    check_content_type(checker, key, raw.content_type.as_deref());
+    let content_type = read_content_type(checker, key, raw.content_type);
     let bytes_key = format!("{key}.message_bytes_max");
     let message_bytes_max = raw.message_bytes_max.map(|bytes| checker.within(&bytes_key, bytes, 1..=1 << 30));
 
@@ -112,6 +114,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         tls,
         channels,
         message_bytes_max,
+        content_type,
         topology: Topology { exchanges, queues },
         publishes_to_exchange,
         lean_properties: raw.lean_properties,

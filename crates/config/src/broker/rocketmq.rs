@@ -22,7 +22,7 @@ use consign_rocketmq::Address;
 
 use crate::checker::Checker;
 use crate::connection::tls::{TlsFiles, check_tls, tls_files};
-use crate::section::envelope::check_content_type;
+use crate::section::envelope::read_content_type;
 use crate::url::{ConnectionUrl, whole_placeholder};
 
 pub mod classic;
@@ -72,7 +72,10 @@ pub struct RocketMqConfig {
     pub message_ids: MessageIds,
     /// Larger payloads are rejected before sending. `None` uses the broker's default limit.
     pub message_bytes_max: Option<usize>,
+    /// The content type of messages whose event names none.
+    pub content_type: String,
     pub topics: Vec<Topic>,
+    pub fixed_queues: classic::FixedQueues,
     /// The consumer groups.
     pub groups: Vec<GroupConfig>,
 }
@@ -152,6 +155,7 @@ impl RocketMqConfig {
 
 pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) -> Option<RocketMqConfig> {
     classic::check_keys(checker, key, &raw);
+    let fixed_queues = classic::fixed_queues(&raw);
     let message_type = message_type(checker, key, raw.message_type.as_deref(), raw.delay_seconds);
     let statuses_key = format!("{key}.accept_statuses");
     let statuses = StoredStatus::ALL.map(|status| (status.name(), status));
@@ -189,7 +193,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     let ids = [("event_id", MessageIds::EventId), ("rocketmq", MessageIds::Derived)];
     let message_ids = raw.message_ids.as_deref().unwrap_or("event_id");
     let message_ids = checker.choice(&format!("{key}.message_ids"), message_ids, &ids).unwrap_or_default();
-    check_content_type(checker, key, raw.content_type.as_deref());
+    let content_type = read_content_type(checker, key, raw.content_type);
     let bytes_key = format!("{key}.message_bytes_max");
     let message_bytes_max = raw.message_bytes_max.map(|bytes| checker.within(&bytes_key, bytes, 1..=1 << 30));
 
@@ -234,7 +238,9 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         empty_body: empty_body?,
         message_ids,
         message_bytes_max,
+        content_type,
         topics,
+        fixed_queues,
         groups,
     })
 }

@@ -6,7 +6,7 @@ use consign_core::relay::RelaySettings;
 
 use self::keys::{Keys, RawQueue};
 use crate::checker::Checker;
-use crate::section::envelope::check_content_type;
+use crate::section::envelope::read_content_type;
 
 pub mod keys;
 mod open;
@@ -45,10 +45,7 @@ pub(super) fn read_for(
         checker.milliseconds(&format!("{key}.linger_milliseconds"), raw.linger_milliseconds, 0..=100);
     broker.message_bytes_max =
         checker.within(&format!("{key}.message_bytes_max"), raw.message_bytes_max, 1024..=1 << 20);
-    check_content_type(checker, key, raw.content_type.as_deref());
-    if let Some(content_type) = raw.content_type {
-        broker.content_type = content_type;
-    }
+    broker.content_type = read_content_type(checker, key, raw.content_type);
 
     broker.topics = topics;
     for (index, raw) in raw.queue.into_iter().enumerate() {

@@ -3,12 +3,21 @@
 //! consign writes the markers of the consumers that it runs. An external consumer or a `push_to` handler keeps its
 //! own records, and this key of `[[consumer]]` tells verification and `consign reconcile` where to find them.
 
-use std::collections::BTreeMap;
+use std::time::Duration;
 
+use crate::Config;
 use crate::checker::{Checker, Named};
-use crate::raw::{Raw, RawApplied};
+use crate::raw::{RawApplied, RawConsumer};
 
-/// The location of a consumer's records.
+/// What the config says about the records of a consumer's service.
+#[derive(Clone, Debug)]
+pub struct ConsumerRecords {
+    are_kept: bool,
+    applied: Option<Applied>,
+    processing_time: Duration,
+}
+
+/// The location of a consumer's records. Continuous verification stores its hash, so the fields must not change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Applied {
     /// The name of a `[database.NAME]`, or `None` for this service's database.
@@ -27,51 +36,63 @@ pub struct AppliedTable {
     pub condition: Option<String>,
 }
 
-/// Validates `applied`, `keeps_records` and `processing_seconds` of every consumer, and returns each `applied` by
-/// consumer name.
-pub fn read_applied(checker: &mut Checker<'_>, raw: &Raw) -> BTreeMap<String, Applied> {
-    let databases: Vec<&str> = raw.database.keys().map(String::as_str).collect();
-    let mut all = BTreeMap::new();
-    for (index, consumer) in raw.consumer.iter().enumerate() {
-        checker.seconds(
-            &format!("consumer[{index}].processing_seconds"),
-            consumer.processing_seconds,
-            0..=86_400,
-        );
-        if !consumer.external && consumer.push_to.is_none() {
-            let text = "applies only with external = true or push_to, because consign writes this consumer's \
-                        markers: remove it";
-            for (key, is_set) in
-                [("applied", consumer.applied.is_some()), ("keeps_records", !consumer.keeps_records)]
-            {
-                if is_set {
-                    checker.reject(&format!("consumer[{index}].{key}"), text);
-                }
+impl Config {
+    /// Returns where the service behind a consumer records its messages, if the config says so.
+    pub fn applied(&self, consumer: &str) -> Option<&Applied> {
+        self.records_of(consumer)?.applied.as_ref()
+    }
+
+    /// Returns the consumer's `keeps_records`. With `push_to`, that describes the handler.
+    pub fn keeps_records(&self, consumer: &str) -> bool {
+        self.records_of(consumer).is_none_or(|records| records.are_kept)
+    }
+
+    /// Returns how long continuous verification waits for a record, after the consumer has taken the message.
+    pub fn processing_time(&self, consumer: &str) -> Duration {
+        self.records_of(consumer).map_or(Duration::ZERO, |records| records.processing_time)
+    }
+
+    fn records_of(&self, name: &str) -> Option<&ConsumerRecords> {
+        let of_queue = self.consumers.iter().find(|it| it.consumer.name() == name).map(|it| &it.records);
+        of_queue.or_else(|| Some(&self.direct_consumers.get(name)?.records))
+    }
+}
+
+/// Validates `applied`, `keeps_records` and `processing_seconds` of the consumer at `key`. `databases` has the names of
+/// `[database.NAME]`.
+pub fn read_records(
+    checker: &mut Checker<'_>,
+    key: &str,
+    raw: &RawConsumer,
+    databases: &[&str],
+) -> ConsumerRecords {
+    let processing_time =
+        checker.seconds(&format!("{key}.processing_seconds"), raw.processing_seconds, 0..=86_400);
+    if !raw.external && raw.push_to.is_none() {
+        let text = "applies only with external = true or push_to, because consign writes this consumer's \
+                    markers: remove it";
+        for (name, is_set) in [("applied", raw.applied.is_some()), ("keeps_records", !raw.keeps_records)] {
+            if is_set {
+                checker.reject(&format!("{key}.{name}"), text);
             }
         }
-
-        let Some(applied) = &consumer.applied else { continue };
-        let section = format!("consumer[{index}].applied");
-        if !consumer.keeps_records {
-            checker.reject(&section, "names records, but keeps_records is false: remove one of the two keys");
-        }
-        if let Some(name) = &applied.database {
-            checker.known(
-                &format!("{section}.database"),
-                name,
-                &databases,
-                &format!("add [database.{name}]"),
-            );
-        } else if applied.table.is_none() {
-            checker.reject(&section, "names no records: set database, table or both");
-        }
-        let table = read_table(checker, &section, applied);
-        all.insert(
-            consumer.name.clone().unwrap_or_default(),
-            Applied { database: applied.database.clone(), table },
-        );
     }
-    all
+
+    let section = format!("{key}.applied");
+    if raw.applied.is_some() && !raw.keeps_records {
+        checker.reject(&section, "names records, but keeps_records is false: remove one of the two keys");
+    }
+    let applied = raw.applied.as_ref().map(|raw| read_applied(checker, &section, raw, databases));
+    ConsumerRecords { are_kept: raw.keeps_records, applied, processing_time }
+}
+
+fn read_applied(checker: &mut Checker<'_>, section: &str, raw: &RawApplied, databases: &[&str]) -> Applied {
+    if let Some(name) = &raw.database {
+        checker.known(&format!("{section}.database"), name, databases, &format!("add [database.{name}]"));
+    } else if raw.table.is_none() {
+        checker.reject(section, "names no records: set database, table or both");
+    }
+    Applied { database: raw.database.clone(), table: read_table(checker, section, raw) }
 }
 
 fn read_table(checker: &mut Checker<'_>, section: &str, raw: &RawApplied) -> Option<AppliedTable> {

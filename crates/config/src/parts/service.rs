@@ -57,9 +57,7 @@ impl Broker {
         let mut spec =
             ConsumerSpec::new(self.reader(consumer)?, handler, consumer_settings(config, consumer));
         spec.dead_letters = self.dead_letters(consumer)?;
-        if let Some(parked_max) = config.settings().parked_max.get(consumer.consumer.name()) {
-            spec.parked_max = *parked_max;
-        }
+        spec.parked_max = consumer.parked_max;
         Ok(spec)
     }
 
@@ -99,7 +97,7 @@ pub fn describe_relay(
     let mut relay =
         RelaySpec::new(relay_options(config, outbox), opened, destinations, config.routes.clone(), pauses);
     relay.home = store.home.clone();
-    relay.listen_channel = config.listen_channel();
+    relay.listen_channel.clone_from(&config.relay.listen_channel);
     if outbox.database.is_some() {
         consign::internal::mark_as_shard(&mut relay);
     }

@@ -161,7 +161,7 @@ impl Store {
         if let Some(outbox) = config.outboxes.iter().find(|outbox| outbox.database.is_none()) {
             inbox = inbox.with_outbox(outbox_mapping(outbox)?);
         }
-        if config.settings().purges_own_markers_only {
+        if config.inbox.purges_own_markers_only {
             inbox = consign_store::inbox::purge::limit_purges(inbox, crate::internal::marker_names(config));
         }
         Ok(inbox)

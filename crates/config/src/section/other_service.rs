@@ -45,7 +45,10 @@ impl Neighbour {
             directory,
             &Environment::of_process(),
         )?;
-        Ok(Some(Config { store: self.store.clone().unwrap_or(config.store), ..config }))
+        let server_connections = config.store.server_connections;
+        let store =
+            self.store.clone().map_or(config.store, |store| StoreConfig { server_connections, ..store });
+        Ok(Some(Config { store, ..config }))
     }
 }
 
@@ -56,6 +59,7 @@ pub fn read_other_services(
     home: Option<&StoreConfig>,
 ) -> BTreeMap<String, Neighbour> {
     let tls = home.map_or(Tls::AsUrl, |home| home.tls.clone());
+    let server_connections = home.map_or(2, |home| home.server_connections);
     let services = raw.into_iter().map(|(name, raw)| {
         let RawDatabase { config, url, password_file, aws_iam_region, time_zone, schema, pooled } = raw;
         let section = format!("database.{name}");
@@ -88,7 +92,12 @@ pub fn read_other_services(
             Some(database)
         });
 
-        let store = database.map(|database| StoreConfig { database, tls: tls.clone(), connections: 2 });
+        let store = database.map(|database| StoreConfig {
+            database,
+            tls: tls.clone(),
+            connections: 2,
+            server_connections,
+        });
         (name, Neighbour { config: config.map(|file| checker.path(&file)), store })
     });
     services.collect()

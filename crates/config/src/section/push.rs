@@ -218,12 +218,13 @@ impl Config {
 
     /// Returns the destination that the URL in this consumer's `push_to` creates, unless something else uses it.
     pub fn own_endpoint(&self, consumer: &str) -> Option<&DestinationName> {
-        self.own_destination(consumer).filter(|_| self.settings().url_consumers.contains(consumer))
+        let has_url = self.consumers.iter().any(|it| it.consumer.name() == consumer && it.pushes_to_url);
+        self.own_destination(consumer).filter(|_| has_url)
     }
 
     /// Fails if a consumer has `ordered = true`, and the outbox with this shape would not keep the order.
     pub(crate) fn check_push_order(&self, table: &str, shape: &TableShape) -> anyhow::Result<()> {
-        let is_ordered = self.settings().has_ordered_consumer;
+        let is_ordered = self.consumers.iter().any(|consumer| consumer.is_ordered);
         let takes_any_id = shape.column("aggregate_id").is_some_and(|column| column.kind == ColumnKind::Text);
         anyhow::ensure!(
             !is_ordered || shape.has("sequence") && takes_any_id,

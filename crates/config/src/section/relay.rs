@@ -31,6 +31,12 @@ pub struct RelayConfig {
     pub partition_lease: Duration,
     /// The address on which producers signal a commit. With `None`, the relay relies on polling.
     pub wakeup: Option<Address>,
+    /// The PostgreSQL channel on which producers notify the relay.
+    pub listen_channel: Option<String>,
+    /// Whether the config sets `held_bytes`. Otherwise all outboxes of a process also share a limit.
+    pub sets_held_bytes: bool,
+    /// Whether the config sets `poll_max_milliseconds`. Otherwise many outboxes are polled together.
+    pub sets_poll_max: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -100,6 +106,9 @@ pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) 
         partitions,
         partition_lease,
         wakeup,
+        listen_channel: raw.listen_channel,
+        sets_held_bytes: checker.has("relay.held_bytes"),
+        sets_poll_max: raw.poll_max_milliseconds.is_some(),
     }
 }
 

@@ -45,6 +45,8 @@ pub struct StoreConfig {
     pub tls: Tls,
     /// Maximum size of the connection pool.
     pub connections: u32,
+    /// The most connections of a process to one server, if outboxes have their own databases.
+    pub server_connections: u32,
 }
 
 /// The table of deduplication records.
@@ -56,6 +58,12 @@ pub struct InboxConfig {
     pub columns: BTreeMap<String, String>,
     /// How long deduplication records are kept. `None` keeps them forever.
     pub retention: Option<Duration>,
+    /// Whether running processes purge the records that are older than `retention`.
+    pub purges_in_background: bool,
+    /// Whether a purge leaves the records of other services alone.
+    pub purges_own_markers_only: bool,
+    /// The name of the outbox that stores the messages of `push_to`, if the config sets it.
+    pub push_outbox: Option<String>,
     /// How far back operators may replay events.
     pub replay_horizon: Duration,
     /// How long a message that no consumer of its queue handles stays parked.
@@ -76,13 +84,12 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
         return None;
     };
     let connections = checker.within("store.connections", raw.connections, 1..=1000);
-    // Only validated here. The value is read from `Config::settings`.
-    checker.within::<u32>("store.server_connections", raw.server_connections, 2..=10_000);
+    let server_connections = checker.within("store.server_connections", raw.server_connections, 2..=10_000);
     let url = checker.required("store.url", raw.url.take(), EXAMPLE)?;
     if let Some(path) = checker.sqlite_path(&url) {
         checker.forbid("store", &SERVER_KEYS, "does not apply to sqlite: remove it");
         let database = sqlite_file(checker, "store.url", &path)?;
-        return Some(StoreConfig { database, tls: Tls::AsUrl, connections });
+        return Some(StoreConfig { database, tls: Tls::AsUrl, connections, server_connections });
     }
     let tls = server::read_tls(checker, &mut raw);
     let mut database = server(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
@@ -90,7 +97,7 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
     if let (Some(region), Some(url)) = (raw.aws_iam_region, database.server_url_mut()) {
         crate::connection::iam::log_in_to_rds(checker, "store", url, &tls, region);
     }
-    Some(StoreConfig { database, tls, connections })
+    Some(StoreConfig { database, tls, connections, server_connections })
 }
 
 /// Resolves the path of a `sqlite:` URL.
@@ -171,7 +178,8 @@ pub fn read_inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
             "needs the age of the markers to purge: add retention_days = 30",
         );
     }
-    checker.choice("inbox.purge_scope", &raw.purge_scope, &[("table", ()), ("own", ())]);
+    let is_own_scope =
+        checker.choice("inbox.purge_scope", &raw.purge_scope, &[("table", false), ("own", true)]);
     let replay_days: u64 = checker.within("inbox.replay_horizon_days", raw.replay_horizon_days, 0..=DAYS_MAX);
     let unhandled_patience =
         checker.seconds("inbox.unhandled_seconds", raw.unhandled_seconds, 0..=DAYS_MAX * 86_400);
@@ -179,6 +187,9 @@ pub fn read_inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
         table: raw.table,
         columns: raw.columns,
         retention: retention_days.map(days),
+        purges_in_background: raw.background_purge,
+        purges_own_markers_only: is_own_scope.unwrap_or_default(),
+        push_outbox: raw.push_outbox,
         replay_horizon: days(replay_days),
         unhandled_patience,
     }

@@ -209,18 +209,10 @@ mod declarations {
 fn a_destination_has_its_own_content_type_or_json() {
     let with = |value: &str| {
         let text = WHOLE.replace("exchange = {", &format!("content_type = {value:?}\nexchange = {{"));
-        super::read(&text).map(|config| {
-            config.settings().content_type(&consign_core::route::DestinationName::new("points"))
-        })
+        super::read(&text).map(|config| points_broker(&config).content_type.clone())
     };
 
-    assert_eq!(
-        super::read(WHOLE)
-            .unwrap()
-            .settings()
-            .content_type(&consign_core::route::DestinationName::new("points")),
-        "application/json"
-    );
+    assert_eq!(points_broker(&super::read(WHOLE).unwrap()).content_type, "application/json");
     assert_eq!(
         (with("application/avro").unwrap(), with("").unwrap()),
         ("application/avro".into(), String::new())

@@ -4,7 +4,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::*;
-use crate::internal::{applied, hash_bindings, routing_digest};
+use crate::internal::{hash_bindings, routing_digest};
 
 const SHOP: &str = r#"store.url = "postgres://app@db.example/shop"
 inbox.unhandled_seconds = 5
@@ -77,7 +77,7 @@ fn bindings_digest(config: &Config, destination: &str, queue: &str) -> u64 {
 fn the_hashes_of_routes_bindings_and_records_do_not_change() {
     let config = read(SHOP).unwrap();
     let mut records = DefaultHasher::new();
-    applied(&config, "warehouse").hash(&mut records);
+    config.applied("warehouse").hash(&mut records);
 
     assert_eq!(routing_digest([&config]), 0x296e_2f97_4b9e_0bfb);
     assert_eq!(bindings_digest(&config, "bus", "billing"), 0xc3d7_38b5_a505_99f8);

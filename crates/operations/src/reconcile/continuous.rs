@@ -38,7 +38,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_config::Config;
-use consign_config::internal::{applied, routing_digest};
+use consign_config::internal::routing_digest;
 use consign_config::parts::Store;
 use consign_core::ports::StoreError;
 use consign_core::verification::{Progress, Round, Settings, Verification};
@@ -216,7 +216,7 @@ impl Verifier {
         let (_, mut stored) = Stored::read(home, &format!("{earlier}{suffix}")).await?;
         // Markers are found by the consumer's name, so a rename restarts the verification. The rows of
         // `applied.table` do not depend on the name.
-        if !stored.is_foreign || applied(&self.config, consumer).is_none_or(|it| it.table.is_none()) {
+        if !stored.is_foreign || self.config.applied(consumer).is_none_or(|it| it.table.is_none()) {
             stored.forget_config();
         }
         Ok((!stored.checked_at.is_zero()).then_some(stored))

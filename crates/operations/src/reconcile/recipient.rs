@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use consign_config::Config;
 use consign_config::consumer::applied::Applied;
-use consign_config::internal::{applied, is_compacted, keeps_records, processing_time};
+use consign_config::internal::is_compacted;
 use consign_core::declared::{Bindings, KEY_CHARACTERS_MAX, MessageFormat, push_id};
 use consign_core::delivery::Message;
 use consign_core::effect::key_of;
@@ -226,17 +226,17 @@ impl Recipient {
 
     /// Returns the config's `applied`. With `push_to`, that describes the handler.
     pub(super) fn applied(&self) -> Option<&Applied> {
-        applied(self.config(), self.consumer()).filter(|_| self.is_foreign())
+        self.config().applied(self.consumer()).filter(|_| self.is_foreign())
     }
 
     /// Returns the consumer's `processing_seconds`.
     pub(super) fn processing_time(&self) -> Duration {
-        processing_time(self.config(), self.consumer())
+        self.config().processing_time(self.consumer())
     }
 
     /// Returns false if the config declares that the user's service keeps no records.
     pub fn keeps_records(&self) -> bool {
-        !self.is_foreign() || keeps_records(self.config(), self.consumer())
+        !self.is_foreign() || self.config().keeps_records(self.consumer())
     }
 
     /// Returns whether the recipient has records that are markers, and not the rows of a table of the user.

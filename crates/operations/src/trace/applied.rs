@@ -3,7 +3,6 @@
 //!
 //! The lookup is that of the verification, so `trace` and `status` see the same records.
 
-use consign_config::internal::applied;
 use consign_core::event::Event;
 
 use super::report::{Evidence, Handoff, Reason, TraceLines};
@@ -20,7 +19,7 @@ pub struct TracedTable {
 impl TracedTable {
     /// Returns `None` if the consumer's records are markers.
     pub fn of(places: &Places, receiver: &Receiver) -> Option<Self> {
-        let applied = applied(&receiver.config, receiver.consumer.consumer.name())?;
+        let applied = receiver.config.applied(receiver.consumer.consumer.name())?;
         let name = applied.table.as_ref()?.name.clone();
         let recipient =
             Recipient::all(places).into_iter().find(|it| it.is_external() && it.name == receiver.name)?;

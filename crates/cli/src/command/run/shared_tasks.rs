@@ -79,7 +79,7 @@ impl SharedTasks {
             }
         }
 
-        if let Some(channel) = config.listen_channel() {
+        if let Some(channel) = config.relay.listen_channel.clone() {
             for (database, wakeups) in listeners.into_values() {
                 shared.readers.spawn(listen(database, channel.clone(), wakeups));
             }

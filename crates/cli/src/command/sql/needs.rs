@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use consign_config::internal::{applied, background_marker_retention, verification_interval};
+use consign_config::internal::background_marker_retention;
 use consign_config::{Config, Database, OutboxConfig};
 use consign_store::SourceTable;
 
@@ -104,13 +104,13 @@ impl<'c> Needs<'c> {
 
         if role == AccountRole::Operator
             || config.reconcile.every.is_some()
-            || verification_interval(config).is_some()
+            || config.reconcile.verify_every.is_some()
         {
             // A consumer's `applied` names the table in which another service records its messages. Reconciliation
             // and verification read it.
             let names = config.consumers.iter().map(|it| it.consumer.name());
             let names = names.chain(config.direct_consumers().map(|(name, _)| name));
-            let records = names.filter_map(|name| applied(config, name)).filter(|it| it.database.is_none());
+            let records = names.filter_map(|name| config.applied(name)).filter(|it| it.database.is_none());
             for table in records.filter_map(|it| it.table.as_ref()) {
                 self.add(&[&table.name], &[Select]);
             }

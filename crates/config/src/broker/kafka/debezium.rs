@@ -193,8 +193,9 @@ pub fn check_id_prefixes(at: At<'_>) -> Vec<Finding> {
 /// Returns the start of the topic names that this destination's route templates give, such as `outbox.event.` for
 /// `outbox.event.{aggregate_type}`.
 pub fn route_prefixes(At { config, name }: At<'_>) -> Vec<String> {
-    let keys = config.settings().route_keys(name).iter();
-    keys.filter_map(|key| Some(key.split_once('{')?.0.to_owned()))
+    let rules = config.routes.rules().iter().filter(|rule| rule.destination == *name);
+    rules
+        .filter_map(|rule| Some(rule.key.to_string().split_once('{')?.0.to_owned()))
         .filter(|prefix| !prefix.is_empty())
         .collect()
 }

@@ -61,7 +61,6 @@ impl KafkaConfig {
 
     fn destination_options(&self, at: At<'_>) -> DestinationOptions {
         let mut options = self.options.clone();
-        options.content_type = at.config.settings().content_type(at.name);
         options.source = at.sender().into();
         options
     }

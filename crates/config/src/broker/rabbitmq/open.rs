@@ -33,7 +33,7 @@ impl RabbitMqConfig {
         let exchange = self.exchange().map_or("", |exchange| &exchange.name);
         let mut options = DestinationOptions::new(self.connect()?, exchange);
         options.channels = self.channels;
-        options.content_type = at.config.settings().content_type(at.name);
+        options.content_type.clone_from(&self.content_type);
         options.message_bytes_max = self.message_bytes_max;
         options.lean_properties = self.lean_properties;
         options.topology = self.topology.clone();

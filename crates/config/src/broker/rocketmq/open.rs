@@ -29,6 +29,7 @@ use consign_core::route::{DestinationName, Route};
 use super::classic::NEEDS_PROXY;
 use super::connect::{admin, connect_options, destination_options, order_lost, source_options, topology};
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
+use crate::Config;
 use crate::broker::{At, BrokerConfig, Destinations, Reach, Reader, RouteTarget, Target, Work};
 use crate::checker::Checker;
 use crate::internal::rocketmq_lookup_admin;
@@ -38,14 +39,14 @@ use crate::topology::publish_path::TargetProbe;
 impl RocketMqConfig {
     fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {
         let mut options = destination_options(self)?;
-        options.content_type = at.config.settings().content_type(at.name);
+        options.content_type.clone_from(&self.content_type);
         options.source = at.sender().into();
         Ok(options)
     }
 
     fn administration(&self, at: At<'_>) -> anyhow::Result<Administration> {
         let path = if self.is_classic() {
-            PublishPath::Classic(key_placement(at))
+            PublishPath::Classic(key_placement(at.config, self))
         } else {
             PublishPath::Proxy(Box::new(connect_options(self)?))
         };
@@ -60,14 +61,14 @@ impl RocketMqConfig {
 
 /// Decides when the classic publisher may send an aggregate's events to another broker. Such a move can reorder
 /// them, so a stricter promise of order allows fewer moves.
-fn key_placement(At { config, name }: At<'_>) -> KeyPlacement {
+fn key_placement(config: &Config, cluster: &RocketMqConfig) -> KeyPlacement {
     KeyPlacement {
         moves: match OrderPromise::of(config) {
             None => KeyMoves::OnFailure,
             Some(OrderPromise::InSequence) => KeyMoves::WithRoute,
             Some(OrderPromise::OneAtATime) => KeyMoves::Never,
         },
-        fixed: config.settings().fixed_queues.get(name.as_str()).cloned().unwrap_or_default(),
+        fixed: cluster.fixed_queues.clone(),
     }
 }
 
@@ -125,7 +126,8 @@ impl BrokerConfig for RocketMqConfig {
             if self.is_classic()
                 && let Some(admin) = admin(self)?
             {
-                let connector = ClassicConnector { admin, options, placement: key_placement(at) };
+                let connector =
+                    ClassicConnector { admin, options, placement: key_placement(at.config, self) };
                 return Ok(Some(AnyBroker::Custom(CustomBroker::new(connector))));
             }
             let groups = self.groups.iter().map(|group| source_options(&options.connect, group)).collect();

@@ -51,7 +51,7 @@ pub async fn open_store(config: &Config) -> anyhow::Result<Store> {
 
 /// Opens the configured databases. `reach` selects which must be reachable.
 pub async fn open_store_to(config: &Config, reach: Reach) -> anyhow::Result<Store> {
-    let servers = Arc::new(Servers::new(config.settings().server_connections));
+    let servers = Arc::new(Servers::new(config.store.server_connections));
     let is_bounded = has_shards(config);
     let mut home = open(&config.store.database, &config.store, reach).await?;
     if let Some(key) = login_key(&config.store.database).filter(|_| is_bounded) {
@@ -134,7 +134,7 @@ pub struct OutboxReader<'c> {
 
 impl<'c> OutboxReader<'c> {
     pub fn new(config: &'c Config) -> Self {
-        Self { config, servers: Servers::new(config.settings().server_connections) }
+        Self { config, servers: Servers::new(config.store.server_connections) }
     }
 
     /// Like [`outbox_to_look`].

@@ -14,7 +14,7 @@ use futures_util::{StreamExt, stream};
 
 use super::{Store, marker_mapping, outbox_mapping, relay_options};
 use crate::Config;
-use crate::internal::{applied, keeps_records};
+use crate::outbox::PayloadType;
 
 /// `None` for the database in `[store]`, or the name of an outbox that has its own database.
 type DatabaseName = Option<String>;
@@ -67,11 +67,9 @@ impl Store {
                 let relay = relay_options(config, outbox);
                 let schema =
                     relay.schema(self.database_of(outbox), outbox_mapping(outbox)?, config.has_effects());
-                let schema = match config.settings().text_payloads.get(&outbox.name) {
-                    // `payload_type` is "text", "json" or unset. If it is unset, text is used where the JSON type
-                    // would change payloads.
-                    Some(true) => schema.with_text_payload(),
-                    Some(false) => schema,
+                let schema = match outbox.payload_type {
+                    Some(PayloadType::Text) => schema.with_text_payload(),
+                    Some(PayloadType::Json) => schema,
                     None => with_exact_payload(schema),
                 };
                 parts.push(TableSet {
@@ -200,7 +198,7 @@ fn merge(
 fn has_handler_markers(config: &Config) -> bool {
     let of_queues = config.push_consumers().map(|it| it.consumer.name());
     let mut names = of_queues.chain(config.direct_consumers().map(|(name, _)| name));
-    names.any(|name| keeps_records(config, name) && applied(config, name).is_none())
+    names.any(|name| config.keeps_records(name) && config.applied(name).is_none())
 }
 
 /// Returns the distinct columns used by the consumers' current and earlier comparisons.

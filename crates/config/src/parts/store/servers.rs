@@ -112,7 +112,7 @@ impl Store {
     ) -> Option<Finding> {
         let limit = usize::try_from(identity.connections_max?).ok()?;
         let databases = server.logins.len();
-        let listeners = if config.listen_channel().is_some() { databases } else { 0 };
+        let listeners = if config.relay.listen_channel.is_some() { databases } else { 0 };
         let pool_size = config.store.connections as usize;
         let handlers = if server.has_home && config.consumes() { pool_size } else { 0 };
         let total = if self.is_bounded {

@@ -1,10 +1,13 @@
 //! Push without a broker. A consumer with `push_to` and no `source` is a *direct consumer*: shorthand for a route from
 //! the outboxes to its handler. It is not one of [`Config::consumers`], because it reads no queue.
 
+use std::collections::BTreeMap;
+
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 
 use crate::Config;
 use crate::checker::Checker;
+use crate::consumer::applied::{ConsumerRecords, read_records};
 use crate::consumer::{ConsumerContext, check_push_destination};
 use crate::raw::RawConsumer;
 
@@ -15,9 +18,31 @@ const DEDUPLICATION_KEYS: [&str; 5] = ["key", "compare", "fingerprint", "compare
 const QUEUE_KEYS: &str = "external id_header type_header unwrap_json prefetch held_bytes message_bytes_max workers batch \
      batch_linger_milliseconds schema guard on_conflict dead_letter bind statement statements tombstone parked_max";
 
+/// A consumer with `push_to` and no `source`.
+#[derive(Clone, Debug)]
+pub struct DirectConsumer {
+    pub destination: DestinationName,
+    pub records: ConsumerRecords,
+}
+
 pub fn is_direct(consumer: &RawConsumer) -> bool {
     let RawConsumer { push_to, source, queue, group, .. } = consumer;
     push_to.is_some() && source.is_none() && queue.is_none() && group.is_none()
+}
+
+/// Returns the direct consumers by name. `databases` has the names of `[database.NAME]`.
+pub fn read_consumers(
+    checker: &mut Checker<'_>,
+    consumers: &[RawConsumer],
+    databases: &[&str],
+) -> BTreeMap<String, DirectConsumer> {
+    let direct = consumers.iter().enumerate().filter(|(_, consumer)| is_direct(consumer));
+    direct
+        .filter_map(|(index, raw)| {
+            let records = read_records(checker, &format!("consumer[{index}]"), raw, databases);
+            Some((raw.name.clone()?, DirectConsumer { destination: super::destination_of(raw)?, records }))
+        })
+        .collect()
 }
 
 /// Validates the direct consumers, and returns `routes` with their rules. Every `push_to` must be a name by now.
@@ -97,12 +122,12 @@ impl Config {
     /// Returns the name and the destination of each consumer that has `push_to` and no `source`. Such a consumer is a
     /// route, and so not one of [`Self::consumers`].
     pub fn direct_consumers(&self) -> impl Iterator<Item = (&str, &DestinationName)> {
-        self.settings().direct_consumers.iter().map(|(name, destination)| (name.as_str(), destination))
+        self.direct_consumers.iter().map(|(name, consumer)| (name.as_str(), &consumer.destination))
     }
 
     /// Returns the destination of one of [`Self::direct_consumers`].
     pub fn direct_destination(&self, consumer: &str) -> Option<&DestinationName> {
-        self.settings().direct_consumers.get(consumer)
+        Some(&self.direct_consumers.get(consumer)?.destination)
     }
 
     /// Returns the one of [`Self::direct_consumers`] that has this destination.

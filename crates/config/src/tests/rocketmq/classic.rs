@@ -22,9 +22,9 @@ fn the_credentials_and_tls_need_no_url() {
 
 #[test]
 fn the_brokers_of_a_topic_are_in_the_order_of_the_java_client() {
-    let config = read(&classic("topic = [{ name = 't', queues = 4, brokers = ['b', 'a', 'b'] }]")).unwrap();
+    let cluster = cluster(&classic("topic = [{ name = 't', queues = 4, brokers = ['b', 'a', 'b'] }]"));
 
-    assert_eq!(config.settings().fixed_queues["points"]["t"], [("a".to_owned(), 4), ("b".to_owned(), 4)]);
+    assert_eq!(cluster.fixed_queues["t"], [("a".to_owned(), 4), ("b".to_owned(), 4)]);
 }
 
 #[test]

@@ -8,7 +8,6 @@ use std::fmt;
 use std::time::Duration;
 
 use consign_config::Config;
-use consign_config::internal::{keeps_records, verification_interval};
 use consign_core::ports::StoreError;
 use consign_core::printed::printed_time;
 use consign_core::verification::Summary;
@@ -130,7 +129,7 @@ fn blank_reports(config: &Config) -> Vec<VerificationReport> {
         .then(|| "its producers are unknown: name the config of each under [database.NAME]".to_owned());
     for (neighbour, config) in services {
         let foreign = |consumer: &str, mut report: VerificationReport| {
-            if !keeps_records(config, consumer) {
+            if !config.keeps_records(consumer) {
                 report.cause = Some(UnverifiedCause::NoRecords);
                 report.reason = Some(KEEPS_NO_RECORDS.into());
             }
@@ -149,7 +148,7 @@ fn blank_reports(config: &Config) -> Vec<VerificationReport> {
         }
     }
 
-    if verification_interval(config).is_none() {
+    if config.reconcile.verify_every.is_none() {
         for report in &mut all {
             report.cause = Some(UnverifiedCause::TurnedOff);
             report.reason = Some("verify_seconds is 0 in [reconcile]".into());
