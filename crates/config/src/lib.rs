@@ -10,11 +10,12 @@
 //!   which has each destination type behind [`BrokerConfig`]. Sections share the values in `url` and `connection`.
 //! - **Opening**: [`parts`] opens the stores, destinations, sources and duplicate filter. [`setup`] creates databases
 //!   and tables, [`topology`] exchanges, queues, topics and groups, and [`scratch`] temporary queues and topics.
-//! - **Reloading**: `written` compares two configs.
+//! - **Reloading**: `written` compares two configs, and hashes their routing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use consign::effects::Options;
 use consign::idempotency::IdempotencySettings;
@@ -31,8 +32,6 @@ pub mod connection;
 pub mod consumer;
 #[cfg(test)]
 mod fuzz;
-#[doc(hidden)]
-pub mod internal;
 pub mod outbox;
 pub mod parsing;
 pub mod parts;
@@ -41,6 +40,7 @@ mod schema;
 pub mod scratch;
 mod section;
 pub mod setup;
+mod sharing;
 pub mod topology;
 mod url;
 mod written;
@@ -71,8 +71,9 @@ pub use section::other_service::Neighbour;
 pub use section::relay::RelayConfig;
 pub use section::store::{InboxConfig, StoreConfig};
 pub use section::transaction::TransactionConfig;
+pub use sharing::{MANY_OUTBOXES, Sharing};
 pub use url::{ConnectionUrl, writes_password};
-pub use written::{Difference, Written};
+pub use written::{Difference, Written, routing_digest};
 
 use checker::{Checker, Owner};
 use parsing::overlay::Override;
@@ -181,6 +182,28 @@ impl Config {
         self.consumes() || self.direct_consumers().next().is_some()
     }
 
+    /// Returns the names under which the consumers and their handlers store markers. The `push_to` handler behind a
+    /// queue uses `NAME:pushed`, because consign's own marker for the message has `NAME`.
+    pub fn marker_names(&self) -> BTreeSet<String> {
+        let of_queues = self.consumers.iter().map(|consumer| consumer.consumer.name());
+        let names = of_queues.chain(self.direct_consumers().map(|(name, _)| name));
+        names.flat_map(|name| [name.to_owned(), format!("{name}:pushed")]).collect()
+    }
+
+    /// Returns the age at which running processes purge markers, if they do.
+    pub fn background_marker_retention(&self) -> Option<Duration> {
+        self.inbox.retention.filter(|_| self.inbox.purges_in_background && self.needs_markers())
+    }
+
+    /// Replaces each name of a renamed consumer with its `former_name`, by which the config and the tables know it.
+    pub fn use_stored_names<'n>(&self, names: impl IntoIterator<Item = &'n mut String>) {
+        for name in names {
+            if let Some(former) = self.former_names.get(name) {
+                name.clone_from(former);
+            }
+        }
+    }
+
     /// Returns whether the config has consumers that read a queue.
     pub const fn consumes(&self) -> bool {
         !self.consumers.is_empty()
@@ -211,6 +234,13 @@ impl ConfigArguments {
     /// the config.
     pub fn load_with(&self, environment: &Environment) -> Result<Config, ConfigError> {
         self.load_as(Owner::This, environment)
+    }
+
+    /// Loads the config for a command that uses only its databases. The secrets of other servers may be missing.
+    pub fn load_for_databases(&self) -> Result<Config, ConfigError> {
+        let environment = Environment::of_process();
+        let lenient = |error| self.load_as(Owner::DatabaseCommand, &environment).map_err(|_| error);
+        self.load_with(&environment).or_else(lenient)
     }
 
     /// Like [`Self::load_with`]. `owner` says which secrets must exist.

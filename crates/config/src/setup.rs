@@ -10,11 +10,9 @@ use consign_store::{Rebuilds, postgres};
 use sqlx::Connection;
 use sqlx::mysql::MySqlConnection;
 
-use crate::internal::set_up_topology;
 use crate::parsing::text;
-use crate::parts;
 use crate::parts::store::schema::MigrationPlan;
-use crate::{Config, ConnectionUrl, Database, Environment};
+use crate::{Config, ConnectionUrl, Database, Environment, parts};
 
 /// Migrates the database of the config at `file`.
 pub async fn migrate(file: &Path) -> anyhow::Result<()> {
@@ -32,7 +30,7 @@ pub async fn set_up(config: &Config) -> anyhow::Result<()> {
 
 /// Creates the databases and their tables. With several outboxes, one that fails does not stop the others, and its
 /// error is in the returned list.
-pub(crate) async fn set_up_databases(config: &Config) -> anyhow::Result<Vec<anyhow::Error>> {
+pub async fn set_up_databases(config: &Config) -> anyhow::Result<Vec<anyhow::Error>> {
     let mut failures = Vec::new();
     if let Some(url) = config.store.database.server_url() {
         create_database(url).await.context("cannot create the database of [store]")?;
@@ -66,6 +64,11 @@ pub(crate) async fn set_up_databases(config: &Config) -> anyhow::Result<Vec<anyh
         failures.extend(plan.apply(Rebuilds::Allowed, |_, _| ()).await.1);
     }
     Ok(failures)
+}
+
+/// Creates the topology, and logs what was created.
+pub async fn set_up_topology(config: &Config) -> anyhow::Result<()> {
+    crate::topology::apply_reporting(config, |line| tracing::info!("{line}")).await
 }
 
 async fn create_database(url: &ConnectionUrl) -> anyhow::Result<()> {

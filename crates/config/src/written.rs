@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::hash::{Hash, Hasher};
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 use serde_json::Value;
 
@@ -15,6 +15,7 @@ use crate::broker::RawBroker;
 use crate::checker::Checker;
 use crate::raw::Raw;
 use crate::section::push::direct::is_direct;
+use crate::{Config, Sharing};
 
 /// A config as it is written, before validation.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
@@ -111,15 +112,14 @@ impl Written {
     }
 
     /// Returns the names of the outboxes that `other` describes in the same way.
-    pub(crate) fn outboxes_shared_with(&self, other: &Self) -> BTreeSet<String> {
+    pub fn outboxes_shared_with(&self, other: &Self) -> BTreeSet<String> {
         let others: BTreeMap<_, _> = other.outboxes.iter().map(|it| (&it.name, &it.values)).collect();
         let same = self.outboxes.iter().filter(|it| others.get(&it.name) == Some(&&it.values));
         same.map(|outbox| outbox.name.clone()).collect()
     }
 
-    /// Hashes the keys that decide which consumer gets an event, and under which key it records the event. The hash is
-    /// stored, so its input must not change.
-    pub(crate) fn hash_routing(&self, hasher: &mut impl Hasher) {
+    /// Hashes the keys that decide which consumer gets an event, and under which key it records the event.
+    fn hash_routing(&self, hasher: &mut impl Hasher) {
         let decides = |(key, _): &(&String, &String)| {
             let has_any = |names: &[&str]| key.split(['.', '[']).any(|part| names.contains(&part));
             key.starts_with("route[")
@@ -130,7 +130,7 @@ impl Written {
     }
 
     /// Hashes the destination's exchange, and the bindings or subscription of one of its queues or groups.
-    pub(crate) fn hash_bindings(&self, destination: &str, queue: &str, hasher: &mut impl Hasher) {
+    pub fn hash_bindings(&self, destination: &str, queue: &str, hasher: &mut impl Hasher) {
         let prefix = format!("destination.{}.", path_segment(destination));
         let name = Value::from(queue).to_string();
         for (key, value) in &self.values {
@@ -205,6 +205,18 @@ impl Written {
             Difference::NeedsRestart(need_restart.into_iter().collect())
         }
     }
+}
+
+/// Returns a hash of the routes, the bindings and the consumers' keys of these configs, which continuous
+/// verification stores. Its input must not change: a relay restarts each verification whose stored hash differs from
+/// its own.
+pub fn routing_digest<'c>(configs: impl IntoIterator<Item = &'c Config>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    for config in configs {
+        config.written.hash_routing(&mut hasher);
+        Sharing::of(config).names_outboxes.hash(&mut hasher);
+    }
+    hasher.finish()
 }
 
 impl fmt::Debug for Written {

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_broker::admin::LoginAnswer;
-use consign_config::internal::try_login;
 use consign_config::{At, Config};
 use consign_core::route::DestinationName;
 use consign_operations::readiness::LOGIN_PART;
@@ -46,7 +45,10 @@ pub fn check_logins(dashboard: &Arc<Dashboard>, tasks: &mut JoinSet<()>) {
     dashboard.health.report(LOGIN_PART, Some(PENDING));
     let dashboard = Arc::clone(dashboard);
     tasks.spawn(async move {
-        let log_in = |index: usize| try_login(At { config: &dashboard.config, name: &brokers[index] });
+        let log_in = |index: usize| {
+            let (config, name) = (&*dashboard.config, &brokers[index]);
+            config.destinations[name].try_login(At { config, name })
+        };
         report_until_accepted(brokers.len(), log_in, |problem| dashboard.health.report(LOGIN_PART, problem))
             .await;
     });

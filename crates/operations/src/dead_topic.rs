@@ -2,7 +2,6 @@
 
 use anyhow::Context;
 use consign_broker::rocketmq::dead_topic::DeadTopicCounter;
-use consign_config::internal::dead_topic_counter;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::printed::shell_word;
 use consign_socket::lookup;
@@ -19,7 +18,7 @@ impl DeadTopic {
     /// Returns `None` unless the consumer is external, and reads from a RocketMQ cluster whose name servers are known.
     pub fn of(config: &Config, consumer: &ConsumerConfig) -> Option<Self> {
         let source = config.destinations.get(&consumer.source).filter(|_| consumer.is_external())?;
-        let counter = dead_topic_counter(source, &consumer.queue)?;
+        let counter = source.dead_topic_counter(&consumer.queue)?;
         Some(Self { name: counter.topic.clone(), counter })
     }
 

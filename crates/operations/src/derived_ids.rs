@@ -5,7 +5,6 @@
 //! Lookups try both ids whatever the setting, because a record can be older than a change of it.
 
 use consign_broker::rocketmq::message_id::{contains_derived_id, derive_message_id};
-use consign_config::internal::can_derive_ids;
 use consign_core::delivery::Message;
 use consign_core::operation::Operation;
 use consign_store::trace::TracedDelivery;
@@ -53,6 +52,6 @@ impl Receiver {
 
     fn may_store_derived_ids(&self) -> bool {
         self.consumer.is_external()
-            && self.config.destinations.get(&self.consumer.source).is_some_and(can_derive_ids)
+            && self.config.destinations.get(&self.consumer.source).is_some_and(|it| it.can_derive_ids())
     }
 }

@@ -3,7 +3,6 @@
 //! This file has the checks of the config, of the consumers and of stuck events. `growth` finds tables and queues
 //! that only grow. `by_outbox` runs them all, together with the checks of the databases and brokers.
 
-use consign_config::internal::marker_names;
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig, OutboxConfig};
 use consign_core::declared::BindingSource;
@@ -49,7 +48,7 @@ async fn consumer_findings(config: &Config, store: &Store) -> anyhow::Result<Vec
     findings.extend(growth::marker_finding(config, store).await);
     if config.needs_markers() {
         findings.extend(ignore_reported_errors(
-            future_cutoff_findings(&store.home, &marker_names(config)).await,
+            future_cutoff_findings(&store.home, &config.marker_names()).await,
         )?);
     }
     if config.consumes() {

@@ -3,7 +3,6 @@
 //! Each database numbers its dead letters and conflicts from 1, so an id means nothing without its owner. A command
 //! about another service's record therefore gets that service's `--config`.
 
-use consign_config::internal::other_config_file;
 use consign_config::{Config, Database, Environment};
 use consign_core::printed::shell_option;
 
@@ -29,7 +28,7 @@ impl Owner {
 
     /// Returns the service of `[database.NAME]`.
     pub fn named(config: &Config, service: &str) -> Self {
-        Self(other_config_file(config, service).map(|file| OtherService {
+        Self(config.neighbours.get(service).and_then(|it| it.config.as_deref()).map(|file| OtherService {
             name: service.into(),
             config_file: is_file_sufficient(config, service).then(|| file.to_string_lossy().into_owned()),
         }))

@@ -15,10 +15,9 @@ use std::time::Duration;
 
 use consign_broker::admin::Lookup;
 use consign_broker::envelope;
-use consign_config::internal::Sharing;
 use consign_config::parts::store::connect::OutboxReader;
 use consign_config::{
-    Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, StoreConfig, parts,
+    Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, Sharing, StoreConfig, parts,
 };
 use consign_core::declared::MessageFormat;
 use consign_core::delivery::{Message, Position};

@@ -7,7 +7,6 @@
 //! - `workloads` joins the counts of each consumer, and `processes` reads the reports of running processes.
 //! - `notes` collects what fits no table, and `summary` selects the worst of many outboxes.
 
-use consign_config::internal::marker_names;
 use consign_config::parts::Store;
 use consign_config::parts::store::connect::has_shards;
 use consign_config::parts::store::transactions::judge as judge_transactions;
@@ -209,7 +208,7 @@ async fn read_service(
     notes.problems.extend(problems.iter().map(|problem| reported(config, problem)));
     let mut problems: Vec<Finding> = problems.iter().map(Problem::finding).collect();
     if config.needs_markers() {
-        let cutoffs = future_cutoff_findings(&store.home, &marker_names(config)).await;
+        let cutoffs = future_cutoff_findings(&store.home, &config.marker_names()).await;
         let cutoffs = cutoffs.or_else(|error| if is_missing(&error) { Ok(Vec::new()) } else { Err(error) });
         let cutoffs = notes.unless_failed("the cut-offs of marker purges", cutoffs);
         notes.problems.extend(cutoffs.iter().cloned().map(RuntimeProblem::from));

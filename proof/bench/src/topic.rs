@@ -21,7 +21,7 @@ pub fn admin(destination: &DestinationName, cluster: &RocketMqConfig, bench: &st
         !cluster.proxies.is_empty(),
         "destination {destination} has no url: add it, because {bench} needs a RocketMQ proxy"
     );
-    consign_config::internal::rocketmq_lookup_admin(cluster)?.with_context(|| {
+    consign_config::parts::rocketmq::lookup_admin(cluster)?.with_context(|| {
         format!(
             "destination {destination} has no name_servers: add them, because {bench} needs them to create \
              its topic"

@@ -3,7 +3,6 @@
 //! Markers are stored by consumer name and business key. After a change of either, the consumer would apply an old
 //! event again, so `consign status` warns until an operator confirms that the change is intended.
 
-use consign_config::internal::use_stored_names;
 use consign_config::{ConfigArguments, parts};
 use consign_operations::changes::confirm_changes;
 use consign_operations::output::{self, Exit};
@@ -33,7 +32,7 @@ pub struct Arguments {
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     let mut consumer = arguments.consumer;
-    use_stored_names(&config, [&mut consumer]);
+    config.use_stored_names([&mut consumer]);
     let names: Vec<&str> = config.consumers.iter().map(|it| it.consumer.name()).collect();
     if !names.contains(&consumer.as_str()) {
         output::print_error(format_args!(

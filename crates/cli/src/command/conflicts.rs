@@ -4,7 +4,6 @@
 //! that was received later. A *comparison* is the part of the content by which the two were found to differ.
 
 use anyhow::{Context, bail};
-use consign_config::internal::use_stored_names;
 use consign_config::parts;
 use consign_config::{Config, ConfigArguments};
 use consign_core::finding::counted;
@@ -101,7 +100,7 @@ struct Resolve {
 pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     if let ConflictsAction::List(list) = &mut arguments.action {
-        use_stored_names(&config, &mut list.consumer);
+        config.use_stored_names(&mut list.consumer);
     }
     match arguments.action {
         ConflictsAction::List(list) => self::list(&config, &list).await,

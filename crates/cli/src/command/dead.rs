@@ -5,7 +5,6 @@
 //! `queue` handles dead letters that are in a broker's queue, and `resolve` in-doubt HTTP calls.
 
 use anyhow::Context;
-use consign_config::internal::use_stored_names;
 use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_config::{Config, ConfigArguments};
 use consign_core::event::EventId;
@@ -134,7 +133,7 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     | DeadAction::Discard(LetterSelection { filters, .. }) = &mut arguments.action
     {
         // The tables know a renamed consumer by its `former_name`, so translate `--consumer`.
-        use_stored_names(&config, filtered_consumer(filters));
+        config.use_stored_names(filtered_consumer(filters));
     }
     match arguments.action {
         DeadAction::List { filters, limit, json } => list(&config, &filters, limit, Form::of(json)).await,

@@ -7,7 +7,6 @@
 use std::io::{IsTerminal, stderr, stdin};
 
 use anyhow::{anyhow, ensure};
-use consign_config::internal::load_for_databases;
 use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_config::parts::store::for_each_outbox;
 use consign_config::parts::store::schema::MigrationPlan;
@@ -58,7 +57,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         return script::print(dialect, &arguments.script);
     }
 
-    let config = load_for_databases(&arguments.config)?;
+    let config = arguments.config.load_for_databases()?;
     let mut sources = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
     if arguments.copy_trigger && !sources.any(consign_store::SourceTable::has_debezium_layout) {
         output::print_error(

@@ -1,7 +1,6 @@
 //! `consign pause` and `consign resume`: stop and continue a destination or a consumer in all processes.
 
 use consign_config::ConfigArguments;
-use consign_config::internal::use_stored_names;
 use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::{self, Exit};
@@ -36,7 +35,7 @@ pub struct Arguments {
 
 pub async fn run(mut arguments: Arguments, paused: bool) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
-    use_stored_names(&config, &mut arguments.consumer);
+    config.use_stored_names(&mut arguments.consumer);
     let kind = if arguments.consumer.is_some() { Pausable::Consumer } else { Pausable::Destination };
     let name = arguments.consumer.or(arguments.destination).unwrap_or_default();
     let store = open_store_for_outboxes(&config).await?;

@@ -21,7 +21,6 @@ use std::collections::{BTreeSet, HashSet};
 use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
-use consign_config::internal::last_records;
 use consign_config::{Config, ConfigArguments};
 use consign_core::finding::counted;
 use consign_operations::output::{self, Exit};
@@ -150,7 +149,7 @@ async fn read_topics(config: &Config, preview: &mut MessagePreview) -> anyhow::R
     let topics: BTreeSet<_> = routes.map(|route| (route.destination, route.key)).collect();
     let mut recorded = Vec::new();
     for (destination, topic) in &topics {
-        let records = last_records(&config.destinations[destination], topic, RECORDS_PER_TOPIC).await;
+        let records = config.destinations[destination].last_records(topic, RECORDS_PER_TOPIC).await;
         let records =
             records.with_context(|| format!("cannot read the topic {topic:?}"))?.ok_or_else(|| {
                 usage("only Kafka can be read without taking messages from consumers: pass --compare FILE")

@@ -10,7 +10,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use consign::shutdown::{Shutdown, shutdown};
-use consign_config::internal::use_stored_names;
 use consign_config::parts::{self, Store};
 use consign_config::{Config, ConfigArguments};
 use consign_operations::age;
@@ -85,7 +84,7 @@ pub struct Arguments {
 
 pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     let config = Arc::new(arguments.config.load()?);
-    use_stored_names(&config, arguments.checks.iter_mut().chain(&mut arguments.accept));
+    config.use_stored_names(arguments.checks.iter_mut().chain(&mut arguments.accept));
     for table in config.outboxes.iter().filter_map(|outbox| Some(&outbox.deleting_source()?.table)) {
         output::print_note(format_args!(
             "published rows of {table} are not kept, so only its events that moved to the retry table are compared"

@@ -2,7 +2,6 @@
 
 use anyhow::ensure;
 use consign_config::ConfigArguments;
-use consign_config::internal::use_stored_names;
 use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_core::finding::counted;
 use consign_core::route::DestinationName;
@@ -106,7 +105,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         criteria.destination = destination.map(|name| DestinationFilter::new(name, &config.routes));
         let outboxes = if let Some(mut name) = consumer {
             // The loaded config knows a renamed consumer by its `former_name`.
-            use_stored_names(&config, [&mut name]);
+            config.use_stored_names([&mut name]);
             let outboxes = push_outboxes(&config, &name);
             ensure!(
                 !outboxes.is_empty(),

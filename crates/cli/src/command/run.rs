@@ -41,7 +41,6 @@ use tokio::task::JoinSet;
 
 use crate::reload::{Reloads, reconfigure_dashboard, rotate_credentials};
 use crate::{signals, supervisor};
-use consign_config::internal::background_marker_retention;
 use consign_config::parts::store::connect::has_shards;
 use consign_config::parts::{AnyFilter, Broker, Store, running};
 use consign_config::{Config, ConfigArguments, TransactionConfig};
@@ -226,7 +225,7 @@ async fn run_parts(
     dashboard.join_others(&mut monitoring);
     start_sampling(config, role, &opened, &broker, dashboard, &mut monitoring)?;
 
-    if let Some(retention) = background_marker_retention(config) {
+    if let Some(retention) = config.background_marker_retention() {
         let inbox = store.inbox(config)?;
         let home = store.home.clone();
         let table = config.inbox.table.clone();

@@ -9,7 +9,6 @@ mod record;
 
 use std::time::Duration;
 
-use consign_config::internal::use_stored_names;
 use consign_config::parts::Store;
 use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_config::{Config, ConfigArguments, parts};
@@ -89,7 +88,7 @@ fn parse_text(text: &str) -> Result<String, &'static str> {
 
 pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
-    use_stored_names(&config, [&mut arguments.consumer]);
+    config.use_stored_names([&mut arguments.consumer]);
     #[cfg(feature = "kafka")]
     if let Some(partition) = arguments.partition {
         return record::run(&config, partition, &arguments).await;

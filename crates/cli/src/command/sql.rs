@@ -7,7 +7,6 @@ mod needs;
 use std::fmt::Write;
 
 use anyhow::Context;
-use consign_config::internal::load_for_databases;
 use consign_config::{ConfigArguments, parts};
 use consign_operations::output::{self, Exit};
 use consign_store::outbox::source::listing::source_statements;
@@ -50,7 +49,7 @@ pub struct Arguments {
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let Arguments { config, names, outbox, with, grants, role, json } = arguments;
     if let Some(account) = grants {
-        return grants::print(&load_for_databases(&config)?, &account, role, json)
+        return grants::print(&config.load_for_databases()?, &account, role, json)
             .await
             .or_else(usage::report);
     }

@@ -162,7 +162,7 @@ impl Store {
             inbox = inbox.with_outbox(outbox_mapping(outbox)?);
         }
         if config.inbox.purges_own_markers_only {
-            inbox = consign_store::inbox::purge::limit_purges(inbox, crate::internal::marker_names(config));
+            inbox = consign_store::inbox::purge::limit_purges(inbox, config.marker_names());
         }
         Ok(inbox)
     }

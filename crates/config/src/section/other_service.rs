@@ -17,7 +17,7 @@ use crate::raw::RawDatabase;
 /// Another service, given by its config file, its database URL or both.
 #[derive(Clone, Debug)]
 pub struct Neighbour {
-    pub(crate) config: Option<PathBuf>,
+    pub config: Option<PathBuf>,
     /// Connection settings that override the `[store]` section of the service's config.
     pub store: Option<StoreConfig>,
 }

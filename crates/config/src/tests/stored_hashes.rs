@@ -4,7 +4,6 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::*;
-use crate::internal::{hash_bindings, routing_digest};
 
 const SHOP: &str = r#"store.url = "postgres://app@db.example/shop"
 inbox.unhandled_seconds = 5
@@ -69,7 +68,7 @@ push_to = "https://mail.example/events"
 
 fn bindings_digest(config: &Config, destination: &str, queue: &str) -> u64 {
     let mut hasher = DefaultHasher::new();
-    hash_bindings(config, destination, queue, &mut hasher);
+    config.written.hash_bindings(destination, queue, &mut hasher);
     hasher.finish()
 }
 
@@ -113,4 +112,14 @@ queue = [{ name = "mail", topics = ["users"] }]
     assert_eq!(routing_digest([&config]), 0xc738_c4fa_0b85_c268);
     assert_eq!(bindings_digest(&config, "fanout", "mail"), 0x0d45_247e_bba0_7c32);
     assert_eq!(bindings_digest(&config, "log", "points"), 0x3061_e290_a87a_27ac);
+}
+
+/// Rust does not promise this value. Another one would restart every verification, and move RocketMQ's message
+/// groups to other brokers. If this test fails, give those users of `DefaultHasher` a `SipHasher13` with zero keys.
+#[test]
+fn the_standard_hasher_does_not_change() {
+    let mut hasher = DefaultHasher::new();
+    ("order", true).hash(&mut hasher);
+
+    assert_eq!(hasher.finish(), 0x1a55_f135_e2ab_71c6);
 }

@@ -9,8 +9,7 @@ use consign::metrics::catalog::{
     ACCEPTING, DESTINATION_PAUSED, EVENTS, FAILING_EVENTS, INBOX_OPEN, OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS,
     QUEUE_MESSAGES,
 };
-use consign_config::OutboxConfig;
-use consign_config::internal::MANY_OUTBOXES;
+use consign_config::{MANY_OUTBOXES, OutboxConfig};
 use consign_core::declared::Handling;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;

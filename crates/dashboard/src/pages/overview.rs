@@ -13,7 +13,7 @@ use consign::metrics::catalog::{
     DELIVERIES, DELIVERY_DELAY, EVENT_DELAY, EVENTS, OLDEST_PENDING, PUBLISH_DURATION, PUBLISHES,
     QUEUE_MESSAGES,
 };
-use consign_config::internal::MANY_OUTBOXES;
+use consign_config::MANY_OUTBOXES;
 use hyper::StatusCode;
 use maud::{Markup, html};
 use serde_json::json;

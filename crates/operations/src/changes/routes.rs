@@ -7,7 +7,6 @@
 
 use std::collections::BTreeSet;
 
-use consign_config::internal::{rules_out_delivery, subscribed_keys};
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig, DestinationConfig, Reach};
 use consign_core::event::EventId;
@@ -113,7 +112,9 @@ impl Subscriber<'_> {
         let routed = rules.iter().filter(|rule| rule.prefix().is_none()).map(|rule| &rule.event_type);
         let consumed = self.owner.consumers.iter().flat_map(|it| &it.events);
         let mut types: BTreeSet<String> = routed.chain(consumed).cloned().collect();
-        for key in subscribed_keys(self.broker(), self.queue) {
+        for key in
+            self.broker().subscribed_keys(self.queue).into_iter().chain(self.broker().topic_of(self.queue))
+        {
             if !key.contains(['*', '#']) {
                 types.insert(key.to_owned());
                 types.extend(rules.iter().filter_map(|rule| type_with_key(rule, key)));
@@ -190,7 +191,7 @@ impl Subscriber<'_> {
             } else {
                 self.is_source(rule)
             };
-            if rules_out_delivery(broker, is_same_broker, &key, self.queue) {
+            if broker.rules_out_delivery(is_same_broker, &key, self.queue) {
                 return true;
             }
         }

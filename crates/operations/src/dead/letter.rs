@@ -5,11 +5,9 @@ use std::str::FromStr;
 
 use crate::output::Payload;
 use anyhow::{Context, bail};
-use consign_config::internal::MANY_OUTBOXES;
-use consign_config::{Config, OutboxConfig};
+use consign_config::{Config, MANY_OUTBOXES, OutboxConfig};
 use consign_core::delivery::Message;
-use consign_core::event::EventId;
-use consign_core::event::Headers;
+use consign_core::event::{EventId, Headers};
 use consign_store::record::{DeadDeliveryRecord, DeadEvent};
 use serde_json::{Map, Value, json};
 

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use consign_config::Config;
-use consign_config::internal::MANY_OUTBOXES;
+use consign_config::MANY_OUTBOXES;
 use consign_config::parts::Store;
 use consign_config::parts::store::connect::{has_shards, open_store_for_outboxes};
 use consign_config::parts::store::findings::{self as store_findings, OutboxFinding};

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_config::internal::background_marker_retention;
 use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig};
 use consign_core::finding::{Finding, counted};
@@ -63,7 +62,7 @@ pub(super) async fn marker_finding(config: &Config, store: &Store) -> Option<Fin
     let retention = config.inbox.retention.unwrap_or_else(|| config.horizon.total()).saturating_add(GRACE);
     let purge = PurgeMarkers { retention, page: SAMPLED_ROWS, limit: None };
     let oldest = find_old_marker(&store.inbox(config).ok()?, &purge).await.ok()??;
-    let fix = if background_marker_retention(config).is_some() {
+    let fix = if config.background_marker_retention().is_some() {
         "start consign, or look for \"cannot purge\" in its log; `consign purge --markers --yes` deletes them at once"
     } else {
         "set retention_days = 36500 in [inbox] to keep them on purpose; or, if no operation can return after 30 days, \

@@ -37,9 +37,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_config::Config;
-use consign_config::internal::routing_digest;
 use consign_config::parts::Store;
+use consign_config::{Config, routing_digest};
 use consign_core::ports::StoreError;
 use consign_core::verification::{Progress, Round, Settings, Verification};
 use consign_socket::lookup;

@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use consign_config::Config;
 use consign_config::consumer::applied::Applied;
-use consign_config::internal::is_compacted;
 use consign_core::declared::{Bindings, KEY_CHARACTERS_MAX, MessageFormat, push_id};
 use consign_core::delivery::Message;
 use consign_core::effect::key_of;
@@ -139,7 +138,8 @@ impl Recipient {
         let receiver = self.receiver()?;
         let source = receiver.config.destinations.get(&receiver.consumer.source)?;
         let is_replaceable =
-            is_compacted(source, &receiver.consumer.queue) && self.expects(sender, event) == Expectation::Yes;
+            source.topic_of(&receiver.consumer.queue).is_some_and(|topic| source.is_compacted(topic))
+                && self.expects(sender, event) == Expectation::Yes;
         event.aggregate.id.as_deref().filter(|_| is_replaceable).map(str::to_owned)
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_config::internal::MANY_OUTBOXES;
+use consign_config::MANY_OUTBOXES;
 
 use super::Status;
 use super::outboxes::{OutboxCounts, OutboxStatusRow, OutboxesStatus};

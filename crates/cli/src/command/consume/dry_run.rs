@@ -4,7 +4,6 @@ use std::io::Read;
 use std::path::Path;
 
 use anyhow::Context;
-use consign_config::internal::use_stored_names;
 use consign_config::parts;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::delivery::Message;
@@ -38,7 +37,7 @@ pub async fn run(
 ) -> anyhow::Result<Exit> {
     let mut name = arguments.consumer.clone();
     // The loaded config knows a renamed consumer by its `former_name`.
-    use_stored_names(config, &mut name);
+    config.use_stored_names(&mut name);
     let Some(consumer) = select_consumer(config, name.as_deref()) else {
         return Ok(Exit::Usage);
     };

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use consign_broker::envelope::WireMessage;
 use consign_config::DestinationConfig;
-use consign_config::internal::delivery_delay;
 use consign_core::event::Event;
 
 use super::difference::{PartDifference, Rules};
@@ -54,7 +53,7 @@ impl Timing {
     /// `row_delay` is the time for which the event waits in its table.
     pub fn new(destination: &DestinationConfig, event: &Event, row_delay: Option<Duration>) -> Self {
         // Both delays count from the event's creation.
-        let delay = row_delay.max(delivery_delay(destination));
+        let delay = row_delay.max(destination.delivery_delay());
         Self { destination_type: destination.kind(), delay, created_at_micros: event.created_at_micros }
     }
 

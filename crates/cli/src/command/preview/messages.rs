@@ -6,7 +6,7 @@ use std::fmt::Write;
 
 use anyhow::Context;
 use consign_broker::envelope::{NULL_PAYLOAD, WireMessage};
-use consign_config::{Config, Database, OutboxConfig, parts};
+use consign_config::{At, Config, Database, OutboxConfig, parts};
 use consign_core::route::Route;
 use consign_operations::output::{Payload, printable};
 use consign_store::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
@@ -157,7 +157,8 @@ impl Previewed {
         let message = event.as_ref().map_err(String::clone).and_then(|event| {
             let route = found_route
                 .insert(config.routes.resolve_from(outbox, event).map_err(|error| error.to_string())?);
-            consign_config::internal::preview(config, event, route)
+            let name = &route.destination;
+            config.destinations[name].preview(At { config, name }, event, &route.key)
         });
         let destination = found_route.as_ref().and_then(|route| config.destinations.get(&route.destination));
         let timing = match (destination, &event) {

@@ -8,10 +8,10 @@ use consign_store::Inbox;
 use super::worker::{self, Worker};
 use super::{Controls, ProcessRole};
 use consign_config::Config;
-use consign_config::internal::{set_up_databases, set_up_topology};
 use consign_config::parts::store::connect::has_shards;
 use consign_config::parts::store::relayed::first_usable_outbox;
 use consign_config::parts::{self, Reach, Store};
+use consign_config::setup::{set_up_databases, set_up_topology};
 use consign_dashboard::Dashboard;
 
 pub struct OpenedStores {

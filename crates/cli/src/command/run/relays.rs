@@ -15,12 +15,11 @@ use consign::reload::{Changes, ReloadTrigger, reload};
 use consign::service::assembly::{Ended, RelaySpec, ServiceSpec};
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::Wakeup;
-use consign_config::internal::{Sharing, unchanged_outboxes};
 use consign_config::parts::service::describe_relay;
 use consign_config::parts::store::connect::with_outboxes_of;
 use consign_config::parts::store::relayed::{check_relayed, open_relayed};
 use consign_config::parts::{Broker, Store, running};
-use consign_config::{Config, OutboxConfig};
+use consign_config::{Config, OutboxConfig, Sharing};
 use consign_core::ports::StoreError;
 use consign_dashboard::Dashboard;
 use consign_operations::reconcile::continuous::baseline::record_baselines;
@@ -122,7 +121,7 @@ impl<'b> Relays<'b> {
             return Ok(());
         }
 
-        let kept = unchanged_outboxes(&self.config, &config);
+        let kept = self.config.written.outboxes_shared_with(&config.written);
         self.stop_shared_tasks().await?;
         match with_outboxes_of(&self.store, &config, &kept).await {
             Ok(store) => {

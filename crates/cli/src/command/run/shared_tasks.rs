@@ -15,7 +15,7 @@ use consign::retention::RetentionPeriods;
 use consign::service::StartError;
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::{self, Wakeup};
-use consign_config::internal::Sharing;
+use consign_config::Sharing;
 use consign_config::parts::Store;
 use consign_config::parts::store::outboxes_by_database;
 use consign_config::parts::store::servers::login_key;

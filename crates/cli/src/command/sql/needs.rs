@@ -8,7 +8,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use consign_config::internal::background_marker_retention;
 use consign_config::{Config, Database, OutboxConfig};
 use consign_store::SourceTable;
 
@@ -98,7 +97,7 @@ impl<'c> Needs<'c> {
         let privileges = if role == AccountRole::Relay { &[Select] } else { ALL };
         self.add(&[&config.inbox.table], privileges);
         self.add(&INBOX_TABLES, privileges);
-        if background_marker_retention(config).is_some() {
+        if config.background_marker_retention().is_some() {
             self.add(&[&config.inbox.table, "consign_progress"], ALL);
         }
 

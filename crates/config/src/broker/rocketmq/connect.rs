@@ -108,6 +108,11 @@ pub fn admin(config: &RocketMqConfig) -> anyhow::Result<Option<Admin>> {
     Ok(Some(Admin::new(options)))
 }
 
+/// Like [`admin`], with the timeout and the retries of lookups.
+pub fn lookup_admin(config: &RocketMqConfig) -> anyhow::Result<Option<Admin>> {
+    Ok(admin(config)?.map(Admin::for_lookups))
+}
+
 /// Warns if the relay publishes in order, but the cluster does not keep the order of this type of message.
 pub fn order_lost(config: &Config, name: &DestinationName, cluster: &RocketMqConfig) -> Option<Finding> {
     let promise = OrderPromise::of(config).filter(|_| config.routes.leads_to(name))?;

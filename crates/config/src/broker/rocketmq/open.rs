@@ -3,9 +3,6 @@
 //!
 //! On RocketMQ, a route key is a topic, and a "queue" is a consumer group. A destination with a `url` uses a gRPC
 //! *proxy*. One without is *classic*: it finds the brokers through name servers, and can only publish.
-//!
-//! `admin` and `rocketmq_lookup_admin` both return a client of the name servers, or `None` if the config names
-//! none. The second has the timeout and the retries for inspecting a cluster.
 
 use std::time::Duration;
 
@@ -27,12 +24,13 @@ use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
 
 use super::classic::NEEDS_PROXY;
-use super::connect::{admin, connect_options, destination_options, order_lost, source_options, topology};
+use super::connect::{
+    admin, connect_options, destination_options, lookup_admin, order_lost, source_options, topology,
+};
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
 use crate::Config;
 use crate::broker::{At, BrokerConfig, Destinations, Reach, Reader, RouteTarget, Target, Work};
 use crate::checker::Checker;
-use crate::internal::rocketmq_lookup_admin;
 use crate::section::order::OrderPromise;
 use crate::topology::publish_path::TargetProbe;
 
@@ -50,7 +48,7 @@ impl RocketMqConfig {
         } else {
             PublishPath::Proxy(Box::new(connect_options(self)?))
         };
-        let cluster = Administration::new(rocketmq_lookup_admin(self)?, topology(at.config, at.name, self));
+        let cluster = Administration::new(lookup_admin(self)?, topology(at.config, at.name, self));
         let external = at.config.consumers.iter().filter(|it| it.is_external() && it.source == *at.name);
         Ok(with_external_groups(
             with_publish_path(cluster, path),
@@ -142,7 +140,7 @@ impl BrokerConfig for RocketMqConfig {
     fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
         let groups = self.groups.iter().map(GroupConfig::group).collect();
         Ok(Some(Box::new(Administration::new(
-            rocketmq_lookup_admin(self)?,
+            lookup_admin(self)?,
             Topology { groups, ..Topology::default() },
         ))))
     }
@@ -176,14 +174,13 @@ impl BrokerConfig for RocketMqConfig {
         }
         // The probe only checks that the topic exists, so its kind and its queues are placeholders.
         let topics = vec![Topic { name: key.into(), kind: TopicKind::Normal, queues: 1 }];
-        let admin =
-            Administration::new(rocketmq_lookup_admin(self)?, Topology { topics, ..Topology::default() });
+        let admin = Administration::new(lookup_admin(self)?, Topology { topics, ..Topology::default() });
         Ok(Some(TargetProbe { admin: Box::new(admin), noun: "topic", missing_code: "topic-not-routed" }))
     }
 
     fn dead_topic_counter(&self, group: &str) -> Option<DeadTopicCounter> {
         // The lookup of the group's lag reports invalid settings.
-        Some(DeadTopicCounter::new(rocketmq_lookup_admin(self).ok()??, group))
+        Some(DeadTopicCounter::new(lookup_admin(self).ok()??, group))
     }
 
     fn try_login<'a>(&'a self, at: At<'a>) -> Work<'a, LoginAnswer> {

@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use consign_config::Config;
-use consign_config::internal::hash_bindings;
 use consign_config::outbox::source::has_tag_column;
 use consign_core::route::{Route, Rule};
 
@@ -27,7 +26,7 @@ impl Recipient {
         if let Some(Receiver { config, consumer, .. }) = self.receiver() {
             (&consumer.source, &consumer.queue, &consumer.events).hash(&mut hasher);
             consumer.consumer.key().as_str().hash(&mut hasher);
-            hash_bindings(config, consumer.source.as_str(), &consumer.queue, &mut hasher);
+            config.written.hash_bindings(consumer.source.as_str(), &consumer.queue, &mut hasher);
         }
         // A set, because the shards of a service have the same routes.
         let mut routes = BTreeSet::new();

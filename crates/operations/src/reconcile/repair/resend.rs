@@ -12,7 +12,6 @@ use std::time::Duration;
 use anyhow::{anyhow, ensure};
 use consign_broker::rabbitmq::resend::ResendFailure;
 use consign_config::At;
-use consign_config::internal::{can_address_queue, resend_to_queue};
 use consign_config::parts::Store;
 use consign_core::event::{Event, EventId};
 use consign_core::ports::StoreError;
@@ -184,7 +183,9 @@ impl Resender<'_> {
     fn direct_route(&self, group: &LostGroup<'_>, event: &Event) -> Option<Route> {
         let config = self.run.config;
         let route = config.routes.resolve_from(&group.from.outbox.name, event).ok();
-        route.filter(|route| config.destinations.get(&route.destination).is_some_and(can_address_queue))
+        route.filter(|route| {
+            config.destinations.get(&route.destination).is_some_and(|it| it.can_address_queue())
+        })
     }
 
     /// Returns the events of a batch that can be sent and still have no record, in order. The others get their result.
@@ -282,7 +283,8 @@ impl Resender<'_> {
         };
         let is_paused = pauses.iter().any(|pause| pause.is(Pausable::Destination, name.as_str()));
         ensure!(!is_paused, "destination {name} is paused: resume it, and run the repair again");
-        resend_to_queue(At { config: self.run.config, name }, queue, events).await
+        let config = self.run.config;
+        config.destinations[name].resend_to_queue(At { config, name }, queue, events).await
     }
 
     /// Returns the rows to NEW, for a relay to publish. An event that this run has already replayed counts as a

@@ -13,7 +13,6 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
 
-use consign_config::internal::can_address_queue;
 use consign_config::parts::Store;
 use consign_core::event::Event;
 use consign_core::printed::shell_option;
@@ -335,7 +334,7 @@ fn other_readers(run: &Reconciler<'_>, from: &Sender, to: &Recipient, event: &Ev
         // A repair from this service's own outbox goes to the one queue, if the broker can address it. Another
         // service can only replay the event, which reaches all queues.
         if from.neighbour.is_none()
-            && config.destinations.get(&route.destination).is_some_and(can_address_queue)
+            && config.destinations.get(&route.destination).is_some_and(|it| it.can_address_queue())
         {
             return readers;
         }

@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, bail, ensure};
-use consign_config::internal::rocketmq_lookup_admin;
+use consign_config::parts::rocketmq::lookup_admin;
 use consign_config::topology::publish_path::{check_publish_paths, is_unreachable};
 use consign_config::{DestinationConfig, RocketMqConfig, topology};
 use consign_core::finding::{Finding, Severity};
@@ -100,7 +100,7 @@ impl ReachedBroker {
             return self.with_finding(noun, names, &format!("{noun}-missing")).await;
         };
         // A topic may be on only some brokers, and the name server knows them all.
-        let admin = rocketmq_lookup_admin(&cluster)?.context("--name-server is missing")?;
+        let admin = lookup_admin(&cluster)?.context("--name-server is missing")?;
         let mut missing = BTreeSet::new();
         for name in names {
             if admin.route(name).await?.is_none() {
@@ -276,7 +276,7 @@ async fn describe_rocketmq_topic(
     name: &str,
     entry: &mut Table,
 ) -> anyhow::Result<()> {
-    let admin = rocketmq_lookup_admin(cluster)?.context("--name-server is missing")?;
+    let admin = lookup_admin(cluster)?.context("--name-server is missing")?;
     for master in admin.masters().await? {
         if let Some(topic) = admin.topic(&master.address, name).await? {
             entry.insert("queues".into(), topic.write_queues.into());
