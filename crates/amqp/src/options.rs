@@ -5,6 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub use consign_socket::TlsOptions;
+use consign_socket::password::Password;
 use consign_socket::url::{self, Malformed, encode};
 
 const QUERY_KEYS: &str = "heartbeat, connection_timeout, frame_max, channel_max, cacertfile, certfile, keyfile, \
@@ -63,8 +64,7 @@ pub struct ConnectOptions {
     pub host: String,
     pub port: u16,
     pub user: String,
-    /// The password, or the result of [`consign_socket::password::from_file`].
-    pub password: String,
+    pub password: Password,
     pub virtual_host: String,
     /// TLS settings; `None` means a plain connection. There is no fallback from one to the other.
     pub tls: Option<TlsOptions>,
@@ -88,7 +88,7 @@ impl Default for ConnectOptions {
             host: "localhost".to_owned(),
             port: 5672,
             user: "guest".to_owned(),
-            password: "guest".to_owned(),
+            password: "guest".into(),
             virtual_host: "/".to_owned(),
             tls: None,
             heartbeat: Duration::from_secs(10),
@@ -187,7 +187,7 @@ impl FromStr for ConnectOptions {
         options.port = port.unwrap_or(options.port);
         if let Some(user) = parts.user {
             options.user = user;
-            options.password = parts.password.unwrap_or_default();
+            options.password = parts.password.unwrap_or_default().into();
         }
         // By the specification `amqp://host/` names the empty virtual host, but other clients take the default one.
         options.virtual_host = parts.path.unwrap_or(options.virtual_host);
@@ -224,7 +224,7 @@ mod tests {
         let options =
             parse("amqp://us%3Aer:p%40ss%2F@mq.example:5673/a%2Fb?heartbeat=7&frame_max=8192").unwrap();
         assert_eq!(options.user, "us:er");
-        assert_eq!(options.password, "p@ss/");
+        assert_eq!(options.password.current(), "p@ss/");
         assert_eq!((options.host.as_str(), options.port), ("mq.example", 5673));
         assert_eq!(options.virtual_host, "a/b");
         assert_eq!(options.heartbeat, Duration::from_secs(7));

@@ -3,6 +3,7 @@
 use std::fmt::{self, Write};
 use std::net::Ipv6Addr;
 
+use consign_socket::password::Password;
 use consign_socket::url::{self, Malformed, encode};
 use consign_store::mysql::tls_parameters::translate_tls;
 
@@ -175,7 +176,7 @@ impl ConnectionUrl {
     }
 
     /// Returns the value for the password option of a client. See [`Secret::for_client`].
-    pub(crate) fn client_password(&self) -> Option<String> {
+    pub(crate) fn client_password(&self) -> Option<Password> {
         self.password.as_ref().map(Secret::for_client)
     }
 

@@ -26,6 +26,8 @@ const PREFIX_BYTES_MAX: usize = 64;
 pub struct FilterOptions {
     /// `redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE]`; `rediss://` is TLS with the server's certificate verified.
     pub url: String,
+    /// Overrides the password in the URL.
+    pub password: Option<Password>,
     /// The Redis key prefix: 1 to 64 printable ASCII bytes, different for each application on the server.
     pub prefix: String,
     /// How long an operation stays cached, rounded up to whole seconds. It must cover the longest retry plus
@@ -81,6 +83,7 @@ impl FilterOptions {
     pub fn new(url: impl Into<String>, ttl: Duration) -> Self {
         Self {
             url: url.into(),
+            password: None,
             prefix: "consign".into(),
             ttl,
             deadline: Duration::from_millis(50),
@@ -109,7 +112,7 @@ impl FilterOptions {
         let server = self.url.as_str().into_connection_info().map_err(|_| FilterError::Url)?;
         // Sending the library's name and version would cost one more round trip per connection.
         let mut settings = server.redis_settings().clone().set_skip_set_lib_name();
-        if let Some(password) = settings.password().map(Password::new) {
+        if let Some(password) = &self.password {
             settings = settings.set_password(password.current());
         }
         let server = server.set_redis_settings(settings);
@@ -150,7 +153,7 @@ fn install_crypto_provider() {
 
 impl fmt::Debug for FilterOptions {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { url: _, prefix, ttl, deadline, ca_file } = self;
+        let Self { url: _, password: _, prefix, ttl, deadline, ca_file } = self;
         formatter
             .debug_struct("FilterOptions")
             .field("prefix", prefix)

@@ -34,7 +34,7 @@ pub use messages::Pulled;
 pub use stored::{StoredMessage, is_system_property};
 pub use topic::{Route, RouteQueues, TopicConfig};
 
-use crate::credentials::{Credentials, LiveCredentials};
+use crate::credentials::Credentials;
 use crate::options::TlsOptions;
 use crate::topic_kind::TopicKind;
 use broker::{ClusterInfo, RuntimeTable};
@@ -141,7 +141,6 @@ fn parse_address(value: &str) -> Result<String, AdminError> {
 pub struct Admin {
     options: AdminOptions,
     security: Arc<Security>,
-    login: Option<Arc<LiveCredentials>>,
     /// Whether calls use the process's [`lookup`] timeout instead of `options.deadline`, and repeat an unanswered
     /// request if that is safe.
     makes_lookups: bool,
@@ -151,8 +150,7 @@ impl Admin {
     /// Creates a client without connecting.
     pub fn new(options: AdminOptions) -> Self {
         let security = Arc::new(Security::new(options.tls.clone()));
-        let login = options.credentials.as_ref().map(LiveCredentials::new).map(Arc::new);
-        Self { options, security, login, makes_lookups: false }
+        Self { options, security, makes_lookups: false }
     }
 
     /// Gives each call the timeout and the retries of a lookup, in place of the deadline in the options.
@@ -388,8 +386,8 @@ impl Admin {
 
     /// Signs a request if the client has credentials.
     pub(crate) fn sign(&self, request: RemotingCommand) -> RemotingCommand {
-        match &self.login {
-            Some(login) => request.signed(&login.current()),
+        match &self.options.credentials {
+            Some(credentials) => request.signed(credentials),
             None => request,
         }
     }

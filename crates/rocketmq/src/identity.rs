@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use tonic::Request;
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 
-use crate::credentials::{Credentials, LiveCredentials};
+use crate::credentials::Credentials;
 use crate::error::StartError;
 use crate::generated::messages::{Language, Resource, Ua};
 use crate::options::Options;
@@ -20,7 +20,7 @@ const LANGUAGE: &str = "RUST";
 
 pub(crate) struct ClientIdentity {
     client_id: String,
-    login: Option<LiveCredentials>,
+    login: Option<Credentials>,
     fixed: MetadataMap,
 }
 
@@ -46,7 +46,7 @@ impl ClientIdentity {
         if let Some(credentials) = &options.credentials {
             text("access key", &credentials.access_key)?;
         }
-        Ok(Self { client_id, login: options.credentials.as_ref().map(LiveCredentials::new), fixed })
+        Ok(Self { client_id, login: options.credentials.clone(), fixed })
     }
 
     pub(crate) fn client_id(&self) -> &str {
@@ -68,7 +68,7 @@ impl ClientIdentity {
         let mut headers = self.fixed.clone();
         let date = format_timestamp(since_1970());
         if let Some(login) = &self.login
-            && let Ok(value) = authorization(&login.current(), &date).parse::<AsciiMetadataValue>()
+            && let Ok(value) = authorization(login, &date).parse::<AsciiMetadataValue>()
         {
             headers.insert("authorization", value);
         }
@@ -91,7 +91,8 @@ pub(crate) fn resource(name: &str) -> Resource {
 
 /// Builds the `authorization` header like `Signature` in apache/rocketmq-clients.
 fn authorization(credentials: &Credentials, date: &str) -> String {
-    let signature = hex::encode_upper(hmac_sha1(credentials.secret_key.as_bytes(), date.as_bytes()));
+    let signature =
+        hex::encode_upper(hmac_sha1(credentials.secret_key.current().as_bytes(), date.as_bytes()));
     let access_key = &credentials.access_key;
     format!("MQv2-HMAC-SHA1 Credential={access_key}, SignedHeaders=x-mq-date-time, Signature={signature}")
 }
@@ -132,8 +133,7 @@ mod tests {
     /// The expected value comes from an independent HMAC-SHA1 implementation.
     #[test]
     fn authorization_signs_the_date_with_the_secret() {
-        let credentials =
-            Credentials { access_key: "app".to_owned(), secret_key: "what do ya want".to_owned() };
+        let credentials = Credentials { access_key: "app".to_owned(), secret_key: "what do ya want".into() };
 
         assert_eq!(
             authorization(&credentials, "20251201T235959Z"),
@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn an_access_key_that_is_invalid_in_a_header_is_rejected() {
-        let credentials = Credentials { access_key: "a\nb".to_owned(), secret_key: "s".to_owned() };
+        let credentials = Credentials { access_key: "a\nb".to_owned(), secret_key: "s".into() };
         let options = Options { credentials: Some(credentials), ..Options::default() };
 
         assert!(matches!(ClientIdentity::new(&options), Err(StartError::Invalid(_))));

@@ -182,7 +182,7 @@ impl FromStr for Options {
         let credentials = match (parts.user, parts.password) {
             (None, _) => None,
             (Some(access_key), Some(secret_key)) if !access_key.is_empty() && !secret_key.is_empty() => {
-                Some(Credentials { access_key, secret_key })
+                Some(Credentials { access_key, secret_key: secret_key.into() })
             }
             (Some(_), _) => return Err(UrlError::Credentials),
         };

@@ -1,18 +1,12 @@
 //! Passwords that follow a file or a generator, so that a new connection uses a rotated password.
 //!
-//! Every client takes its password as a `String` in an options struct, and those structs cannot gain a field
-//! without breaking programs that build them. [`from_file`] therefore encodes the file's path in that string,
-//! between two NUL characters, which no server accepts in a password. A client decodes it with [`Password`].
-//! [`from_generator`] encodes an empty path and the generator's name.
-//!
 //! ```
-//! use consign_socket::password::{Password, from_file};
+//! use consign_socket::password::Password;
 //!
-//! let option = from_file("/run/secrets/missing".as_ref(), "initial");
-//! assert_eq!(Password::new(&option).current(), "initial");
+//! let password = Password::from_file("/run/secrets/missing".into(), "initial");
+//! assert_eq!(password.current(), "initial");
 //! ```
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
@@ -26,27 +20,90 @@ pub const FILE_BYTES_MAX: u64 = 8 << 10;
 /// Minimum interval between two reads of a file. RocketMQ needs the password for every request.
 const READ_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Returns the value for a client's password option that makes the client read `file` for new connections.
-/// The client uses `initial` until it has read the file.
-pub fn from_file(file: &Path, initial: &str) -> String {
-    match file.to_str() {
-        Some(path) => format!("\0{path}\0{initial}"),
-        None => initial.to_owned(),
+/// A client's password. A text converts to a fixed one. `Debug` does not show it.
+#[derive(Clone)]
+#[non_exhaustive]
+pub enum Password {
+    /// A password that never changes.
+    Fixed(String),
+    /// The content of a file. See [`Self::from_file`].
+    File(PathBuf, LatestPassword),
+    /// A token from a function. See [`Self::from_generator`].
+    Generated(Arc<dyn Fn() -> io::Result<String> + Send + Sync>, LatestPassword),
+}
+
+/// The last password that was loaded, and when a load was last tried. Clones share it.
+#[derive(Clone)]
+pub struct LatestPassword(Arc<Mutex<(String, Option<Instant>)>>);
+
+impl Password {
+    /// Returns a password that new connections read from `file`. They use `initial` until the file can be read.
+    pub fn from_file(file: PathBuf, initial: &str) -> Self {
+        Self::File(file, LatestPassword::new(initial))
+    }
+
+    /// Returns a password for which new connections call `generate`, at most once a second.
+    pub fn from_generator(generate: impl Fn() -> io::Result<String> + Send + Sync + 'static) -> Self {
+        Self::Generated(Arc::new(generate), LatestPassword::new(""))
+    }
+
+    /// Returns whether the password is a token from a generator.
+    pub const fn is_generated(&self) -> bool {
+        matches!(self, Self::Generated(..))
+    }
+
+    /// Returns the password for the next login. While the file is missing or empty, as it may be in the middle
+    /// of a rotation, this is the last password that it held. The same goes for a generator that fails.
+    pub fn current(&self) -> String {
+        match self {
+            Self::Fixed(password) => password.clone(),
+            Self::File(file, latest) => latest.renew(|| read(file)),
+            Self::Generated(generate, latest) => latest.renew(&**generate),
+        }
     }
 }
 
-type Generator = Arc<dyn Fn() -> io::Result<String> + Send + Sync>;
+impl LatestPassword {
+    fn new(initial: &str) -> Self {
+        Self(Arc::new(Mutex::new((initial.to_owned(), None))))
+    }
 
-static GENERATORS: Mutex<BTreeMap<String, Generator>> = Mutex::new(BTreeMap::new());
+    fn renew(&self, load: impl FnOnce() -> io::Result<String>) -> String {
+        let (password, read_at) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if read_at.is_none_or(|at| at.elapsed() >= READ_INTERVAL) {
+            *read_at = Some(Instant::now());
+            if let Ok(loaded) = load() {
+                *password = loaded;
+            }
+        }
+        password.clone()
+    }
+}
 
-/// Returns the value for a client's password option that makes the client call `generate` for new connections, at
-/// most once a second. The generator is kept until the process ends, or until another one takes its `name`.
-pub fn from_generator(
-    name: &str,
-    generate: impl Fn() -> io::Result<String> + Send + Sync + 'static,
-) -> String {
-    GENERATORS.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned(), Arc::new(generate));
-    format!("\0\0{name}")
+impl<T: Into<String>> From<T> for Password {
+    fn from(password: T) -> Self {
+        Self::Fixed(password.into())
+    }
+}
+
+/// Passwords are equal if they come from the same text, file or generator.
+impl PartialEq for Password {
+    fn eq(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Fixed(one), Self::Fixed(other)) => one == other,
+            (Self::File(one, _), Self::File(other, _)) => one == other,
+            (Self::Generated(one, _), Self::Generated(other, _)) => Arc::ptr_eq(one, other),
+            _ => false,
+        }
+    }
+}
+
+impl Eq for Password {}
+
+impl fmt::Debug for Password {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("***")
+    }
 }
 
 /// Removes the byte-order mark and the final line break that editors and `echo` add to a secret.
@@ -67,85 +124,26 @@ pub fn read(file: &Path) -> io::Result<String> {
     }
 }
 
-/// A client's password, which is fixed, follows a file, or is generated. `Debug` does not show it.
-pub struct Password {
-    file: Option<PathBuf>,
-    /// The generator's name in [`GENERATORS`].
-    generator: Option<String>,
-    latest: Mutex<CachedPassword>,
-}
-
-struct CachedPassword {
-    password: String,
-    read_at: Option<Instant>,
-}
-
-impl Password {
-    /// Takes the value of a password option: a plain password, or the result of [`from_file`] or
-    /// [`from_generator`].
-    pub fn new(option: &str) -> Self {
-        if let Some(name) = option.strip_prefix("\0\0") {
-            let latest = Mutex::new(CachedPassword { password: String::new(), read_at: None });
-            return Self { file: None, generator: Some(name.to_owned()), latest };
-        }
-        let encoded = option.strip_prefix('\0').and_then(|rest| rest.split_once('\0'));
-        let password = encoded.map_or(option, |(_, initial)| initial).to_owned();
-        Self {
-            file: encoded.map(|(path, _)| path.into()),
-            generator: None,
-            latest: Mutex::new(CachedPassword { password, read_at: None }),
-        }
-    }
-
-    /// Returns whether the password can change, because it comes from a file or a generator.
-    pub fn follows_file(&self) -> bool {
-        self.file.is_some() || self.is_generated()
-    }
-
-    /// Returns whether the password is a token from a generator.
-    pub fn is_generated(&self) -> bool {
-        self.generator.is_some()
-    }
-
-    /// Returns the password for the next login. While the file is missing or empty, as it may be in the middle
-    /// of a rotation, this is the last password that it held. The same goes for a generator that fails.
-    pub fn current(&self) -> String {
-        let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.follows_file() && latest.read_at.is_none_or(|at| at.elapsed() >= READ_INTERVAL) {
-            latest.read_at = Some(Instant::now());
-            if let Some(password) = self.load() {
-                latest.password = password;
-            }
-        }
-        latest.password.clone()
-    }
-
-    fn load(&self) -> Option<String> {
-        let Some(name) = &self.generator else { return read(self.file.as_ref()?).ok() };
-        let generate = GENERATORS.lock().unwrap_or_else(PoisonError::into_inner).get(name).cloned()?;
-        generate().ok()
-    }
-}
-
-impl fmt::Debug for Password {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Password").field("file", &self.file).finish_non_exhaustive()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Returns the password as if `READ_INTERVAL` had passed.
+    fn later(password: &Password) -> String {
+        if let Password::File(_, latest) | Password::Generated(_, latest) = password {
+            latest.0.lock().unwrap().1 = None;
+        }
+        password.current()
+    }
 
     #[test]
     fn a_password_follows_its_file_and_outlasts_an_unusable_one() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("password");
-        let password = Password::new(&from_file(&file, "initial"));
+        let password = Password::from_file(file.clone(), "initial");
         let after_writing = |content: &[u8]| {
             std::fs::write(&file, content).unwrap();
-            password.latest.lock().unwrap().read_at = None;
-            password.current()
+            later(&password)
         };
 
         assert_eq!(password.current(), "initial");
@@ -159,23 +157,21 @@ mod tests {
     #[test]
     fn a_generated_password_is_renewed_and_outlasts_a_failure() {
         let tokens = Mutex::new(vec![Ok("second".into()), Err(io::Error::other("down")), Ok("first".into())]);
-        let password = Password::new(&from_generator("test", move || tokens.lock().unwrap().pop().unwrap()));
+        let password = Password::from_generator(move || tokens.lock().unwrap().pop().unwrap());
 
-        let seen = [(); 3].map(|()| {
-            password.latest.lock().unwrap().read_at = None;
-            password.current()
-        });
+        let seen = [(); 3].map(|()| later(&password));
 
         assert_eq!(seen, ["first", "first", "second"]);
-        assert!(password.follows_file() && password.is_generated());
+        assert!(password.is_generated());
     }
 
     #[test]
-    fn a_plain_password_is_never_taken_for_a_path() {
-        for plain in ["", "/etc/passwd", "a\0b\0c", "\0only one"] {
-            let password = Password::new(plain);
-            assert!(!password.follows_file());
+    fn a_text_is_the_password_and_is_never_shown() {
+        for plain in ["", "/run/secrets/password", "\0path\0initial"] {
+            let password = Password::from(plain);
+
             assert_eq!(password.current(), plain);
+            assert_eq!(format!("{password:?}"), "***");
         }
     }
 }

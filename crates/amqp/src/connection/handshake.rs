@@ -10,7 +10,6 @@ use std::io;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use consign_socket::password::Password;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::connection::ServerInfo;
@@ -191,7 +190,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
         let offers = |wanted| mechanisms.split(' ').any(|mechanism| mechanism == wanted);
         let has_client_certificate = self.options.tls.as_ref().is_some_and(|tls| tls.client_cert.is_some());
         let (mechanism, credentials) = if offers("PLAIN") {
-            ("PLAIN", format!("\0{}\0{}", self.options.user, Password::new(&self.options.password).current()))
+            ("PLAIN", format!("\0{}\0{}", self.options.user, self.options.password.current()))
         } else if offers("EXTERNAL") && has_client_certificate {
             // The server takes the user name from the certificate.
             ("EXTERNAL", String::new())

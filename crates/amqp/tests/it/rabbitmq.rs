@@ -357,7 +357,7 @@ async fn deleted_queue_ends_its_consumer() {
 #[ignore = "needs RabbitMQ"]
 async fn wrong_password_and_missing_virtual_host_are_distinguished() {
     for &broker in rabbitmq_variables() {
-        let wrong = ConnectOptions { password: "not-the-password".to_owned(), ..options(broker) };
+        let wrong = ConnectOptions { password: "not-the-password".into(), ..options(broker) };
         let error = Connection::open(&wrong).await.unwrap_err();
         assert!(matches!(error, ConnectError::AuthenticationRefused { .. }), "{broker}: {error:?}");
         let missing = ConnectOptions { virtual_host: "consign-amqp-nope".to_owned(), ..options(broker) };

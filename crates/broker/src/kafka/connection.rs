@@ -64,8 +64,8 @@ pub struct Sasl {
     pub mechanism: SaslMechanism,
     /// The user name.
     pub user: String,
-    /// The password, or the result of [`password::from_file`].
-    pub password: String,
+    /// The password.
+    pub password: Password,
     /// The file with the token of [`SaslMechanism::OAuthBearer`]. Another program must keep it valid.
     pub token_file: Option<PathBuf>,
     /// The region for which the process signs its own tokens, instead of reading `token_file`.
@@ -119,7 +119,7 @@ fn vendored_ca_location() -> String {
 
 impl Sasl {
     /// Returns a login with the default mechanism.
-    pub fn new(user: impl Into<String>, password: impl Into<String>) -> Self {
+    pub fn new(user: impl Into<String>, password: impl Into<Password>) -> Self {
         Self {
             mechanism: SaslMechanism::default(),
             user: user.into(),
@@ -242,7 +242,7 @@ impl ConnectOptions {
         let files =
             self.tls.iter().flat_map(|tls| [&tls.ca_file, &tls.client_cert, &tls.client_key]).flatten();
         let contents: Vec<_> = files.map(|file| std::fs::read(file).ok()).collect();
-        let password = self.sasl.as_ref().map(|sasl| Password::new(&sasl.password).current());
+        let password = self.sasl.as_ref().map(|sasl| sasl.password.current());
         BuildHasherDefault::<DefaultHasher>::default().hash_one((contents, password))
     }
 
@@ -284,9 +284,7 @@ impl ConnectOptions {
             config.set("sasl.mechanism", sasl.mechanism.name());
             match sasl.token_source() {
                 Some(source) => config.set("sasl.oauthbearer.config", source),
-                None => config
-                    .set("sasl.username", &sasl.user)
-                    .set("sasl.password", Password::new(&sasl.password).current()),
+                None => config.set("sasl.username", &sasl.user).set("sasl.password", sasl.password.current()),
             };
         }
         config

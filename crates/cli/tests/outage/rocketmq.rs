@@ -364,7 +364,7 @@ async fn a_classic_relay_publishes_only_with_the_right_secret() {
     rejected.drain(DEADLINE).await;
     assert_eq!(deployment.count_status("SENT").await, 0);
 
-    let _relay = start_relay("right.toml", &login.secret_key);
+    let _relay = start_relay("right.toml", &login.secret_key.current());
     let _consumers = Child::start("consume", &deployment.config, &[]);
     deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     deployment.assert_in_topic_and_applied_once(ORDERS).await;

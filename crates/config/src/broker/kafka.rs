@@ -146,7 +146,7 @@ fn read_connection(
         ),
         Some(sasl) => {
             sasl.mechanism = mechanism;
-            sasl.password = url.client_password().unwrap_or_default();
+            sasl.password = url.client_password().unwrap_or_else(|| "".into());
         }
         None => checker.forbid(key, &["sasl_mechanism"], "has no effect without a login: add a user to url"),
     }

@@ -35,8 +35,7 @@ pub fn log_in_to_rds(
             port: url.port.unwrap_or(if url.is_postgres() { 5432 } else { 3306 }),
             user: url.user.clone().unwrap_or_default(),
         };
-        let option = consign_socket::password::from_generator(&format!("{login:?}"), move || login.token());
-        url.password = Some(crate::Secret::generated(option));
+        url.password = Some(crate::Secret::generated(move || login.token()));
     }
     #[cfg(not(feature = "aws"))]
     drop(region);

@@ -8,8 +8,7 @@ use consign_core::filter::{DuplicateFilter, Hint, NoFilter};
 use consign_core::operation::Operation;
 use consign_filter::{FilterOptions, RedisFilter};
 
-use crate::connection::secret::Secret;
-use crate::{Config, ConnectionUrl};
+use crate::Config;
 
 /// The configured duplicate filter, if any.
 pub enum AnyFilter {
@@ -21,9 +20,8 @@ impl AnyFilter {
     /// Creates the filter. It connects on first use, and an unavailable filter only slows consumers down.
     pub fn open(config: &Config) -> anyhow::Result<Self> {
         let Some(filter) = &config.filter else { return Ok(Self::None(NoFilter)) };
-        let url =
-            ConnectionUrl { password: filter.url.client_password().map(Secret::new), ..filter.url.clone() };
-        let mut options = FilterOptions::new(url.expose(), filter.ttl);
+        let mut options = FilterOptions::new(filter.url.expose(), filter.ttl);
+        options.password = filter.url.client_password();
         options.prefix.clone_from(&filter.prefix);
         options.deadline = filter.timeout;
         options.ca_file.clone_from(&filter.tls_ca_file);

@@ -100,7 +100,7 @@ fn exclusive_mode_warns_also_of_a_fifo_topic() {
 fn a_login_to_rds_needs_verified_tls_and_a_user_without_a_password() {
     let config = read(RDS).unwrap();
     let url = config.store.database.server_url().unwrap();
-    assert!(consign_socket::password::Password::new(&url.client_password().unwrap()).is_generated());
+    assert!(url.client_password().unwrap().is_generated());
     for case in [
         ("tls = \"verified\"", "", "needs verified TLS"),
         ("\"verified\"", "\"off\"", "needs verified TLS"),
@@ -118,7 +118,7 @@ fn an_outbox_and_another_service_can_have_their_own_login_to_rds() {
     const LOGIN: &str = "url = 'postgres://reader@shard.example/shop'\naws_iam_region = 'eu-west-2'\n";
     let is_token = |database: &crate::Database| {
         let url = database.server_url().unwrap();
-        consign_socket::password::Password::new(&url.client_password().unwrap()).is_generated()
+        url.client_password().unwrap().is_generated()
     };
     let text = format!("{RDS}[[outbox]]\nname = 'shard'\n{LOGIN}[database.other]\n{LOGIN}");
 

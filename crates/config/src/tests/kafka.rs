@@ -40,7 +40,7 @@ fn servers_and_passwords_come_from_the_url_or_from_variables_and_are_not_printed
         let Some(DestinationConfig::Kafka(cluster)) = config.destinations.values().next() else { panic!() };
         let connect = &cluster.groups[0].connect;
         assert_eq!(connect.servers, ["one:9093", "[::1]:9092"]);
-        assert_eq!(connect.sasl.as_ref().unwrap().password, password);
+        assert_eq!(connect.sasl.as_ref().unwrap().password.current(), password);
         assert!(connect.tls.is_some() && !format!("{config:?}").contains("s3cr3t"));
         assert!(cluster.options.delivery_timeout < config.relay.settings.publish.deadline);
     }

@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
 use consign_core::filter::Hint;
-use consign_filter::RedisFilter;
+use consign_filter::{FilterOptions, RedisFilter};
+use consign_socket::password::Password;
 use consign_testkit::waiting::wait_until;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -111,9 +112,8 @@ async fn a_new_connection_uses_the_password_that_the_file_has_then() {
     let locked = redis::cmd("CONFIG").arg("SET").arg("requirepass").arg("rotated").to_owned();
     let () = locked.query_async(&mut connect(&server.url()).await).await.unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
-    let password =
-        consign_socket::password::from_file(file.path(), "initial").replace('\0', "%00").replace('/', "%2F");
-    let filter = RedisFilter::new(options(&format!("redis://:{password}@{}/", server.address()))).unwrap();
+    let password = Some(Password::from_file(file.path().into(), "initial"));
+    let filter = RedisFilter::new(FilterOptions { password, ..options(&server.url()) }).unwrap();
     let operation = points("order-1", "1");
     assert_eq!(hint(&filter, &operation).await, Hint::Unknown);
 

@@ -108,7 +108,7 @@ impl RemotingCommand {
         let mut signed = self.with("AccessKey", credentials.access_key.as_str());
         let mut content: Vec<u8> = signed.fields.values().flat_map(|value| value.bytes()).collect();
         content.extend_from_slice(&signed.body);
-        let signature = BASE64.encode(hmac_sha1(credentials.secret_key.as_bytes(), &content));
+        let signature = BASE64.encode(hmac_sha1(credentials.secret_key.current().as_bytes(), &content));
         signed.fields.insert("Signature".to_owned(), signature);
         signed
     }

@@ -324,7 +324,7 @@ async fn many_messages_are_asked_for_over_one_connection_until_it_breaks() {
 #[tokio::test]
 async fn the_signature_covers_all_fields_in_the_order_of_their_names_and_the_body() {
     let (names, asked) = peer(vec![json("")]).await;
-    let credentials = Credentials { access_key: "key".to_owned(), secret_key: "Jefe".to_owned() };
+    let credentials = Credentials { access_key: "key".to_owned(), secret_key: "Jefe".into() };
     let admin = Admin::new(AdminOptions { credentials: Some(credentials), ..names.options().clone() });
 
     admin.put_group(&server(&admin), &GroupConfig::new("g", false, 3)).await.unwrap();
@@ -339,8 +339,7 @@ async fn the_signature_covers_all_fields_in_the_order_of_their_names_and_the_bod
 
     // The input of RFC 2202 test case 2, split across two fields and the body.
     let spread = RemotingCommand::request(1).with("B", "o ya want ").with_body(&b"for nothing?"[..]);
-    let signed =
-        spread.signed(&Credentials { access_key: "what d".to_owned(), secret_key: "Jefe".to_owned() });
+    let signed = spread.signed(&Credentials { access_key: "what d".to_owned(), secret_key: "Jefe".into() });
     assert_eq!(signed.fields.get("Signature").map(String::as_str), Some("7/zfauXrL6LSdBbV8YTfnCWafHk="));
 }
 

@@ -11,7 +11,10 @@ fn every_part_is_percent_decoded() {
     let options = parse(url).unwrap();
 
     let credentials = options.credentials.as_ref().unwrap();
-    assert_eq!((credentials.access_key.as_str(), credentials.secret_key.as_str()), ("us:er", "p@ss/"));
+    assert_eq!(
+        (credentials.access_key.as_str(), credentials.secret_key.current().as_str()),
+        ("us:er", "p@ss/")
+    );
     let addresses = [Address::new("mq.example", 5673), Address::new("::1", 9), Address::new("mq_2", 8081)];
     assert_eq!(options.addresses, addresses);
     assert_eq!(options.request_timeout, Duration::from_secs(7));

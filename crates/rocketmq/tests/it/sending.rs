@@ -141,7 +141,7 @@ async fn deadline_during_the_handshake_is_not_sent() {
 #[tokio::test]
 async fn every_call_is_signed_and_identifies_the_client() {
     let mut peer = Peer::start().await;
-    let credentials = Credentials { access_key: "app".to_owned(), secret_key: "secret".to_owned() };
+    let credentials = Credentials { access_key: "app".to_owned(), secret_key: "secret".into() };
     let options = Options { credentials: Some(credentials), ..peer.options() };
     let producer = producer(&options).await;
     producer.send(message("1"), far()).await.unwrap();

@@ -30,7 +30,7 @@ pub(super) struct Connector<S: Server> {
     /// The configured options. They may be outdated, so connect with [`Self::current_address`].
     pub(super) address: ServerAddress<S>,
     /// Overrides the password in `address`. It may come from a file that changes while consign runs.
-    password: Option<Arc<Password>>,
+    password: Option<Password>,
     pub(super) connect_timeout: Duration,
     /// When an error last indicated a failover. Connections opened before then are *retired*: they are closed
     /// instead of reused, because the old primary answers pings but rejects every write
@@ -42,10 +42,9 @@ impl<S: Server> Connector<S> {
     pub(super) fn new(
         server: S,
         address: ServerAddress<S>,
-        password: Option<&str>,
+        password: Option<Password>,
         connect_timeout: Duration,
     ) -> Arc<Self> {
-        let password = password.map(Password::new).map(Arc::new);
         Arc::new(Self { server, address, password, connect_timeout, retired_at: Arc::default() })
     }
 

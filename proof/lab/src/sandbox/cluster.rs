@@ -36,7 +36,7 @@ impl Cluster {
         Self {
             proxies: addresses.into_iter().map(|proxy| (proxy.host, proxy.port)).collect(),
             access_points_only,
-            credentials: credentials.map(|it| (it.access_key, it.secret_key)),
+            credentials: credentials.map(|it| (it.access_key, it.secret_key.current())),
             encryption: tls.map(|tls| Encryption {
                 ca: tls.ca_file,
                 client_cert: tls.client_cert,
@@ -92,6 +92,8 @@ impl Cluster {
     }
 
     fn credentials(&self) -> Option<Credentials> {
-        self.credentials.clone().map(|(access_key, secret_key)| Credentials { access_key, secret_key })
+        self.credentials
+            .clone()
+            .map(|(access_key, secret_key)| Credentials { access_key, secret_key: secret_key.into() })
     }
 }

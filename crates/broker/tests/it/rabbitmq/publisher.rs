@@ -347,7 +347,7 @@ async fn properties_beyond_one_frame_are_rejected_and_the_channel_stays_open() {
 #[ignore = "needs RabbitMQ"]
 async fn wrong_credentials_make_the_destination_unavailable() {
     let fixture = Fixture::new(Server::V4, "classic").await;
-    let connect = ConnectOptions { password: "not-the-password".to_owned(), ..fixture.connect() };
+    let connect = ConnectOptions { password: "not-the-password".into(), ..fixture.connect() };
     let options = DestinationOptions { connect, ..fixture.destination_options() };
     let destination = RabbitMqDestination::new(options, Instant::now());
 

@@ -245,7 +245,7 @@ async fn a_dead_letter_exchange_that_does_not_exist_is_an_error() {
 #[tokio::test]
 #[ignore = "needs RabbitMQ"]
 async fn a_broker_that_cannot_be_reached_is_a_finding_without_the_password() {
-    let connect = ConnectOptions { password: "s3cret".to_owned(), ..Server::V4.connect() };
+    let connect = ConnectOptions { password: "s3cret".into(), ..Server::V4.connect() };
 
     let findings = Topology::default().check(&connect).await;
 

@@ -25,7 +25,7 @@ pub fn describe(
     let first = topics.first();
     let partitions = partitions.or(first.map(|topic| topic.partitions)).unwrap_or(DEFAULT_PARTITIONS);
     let (login, mechanism) = connect.sasl.as_ref().map_or_else(Default::default, |sasl| {
-        let login = format!("{}:{}@", encode(&sasl.user), encode(&sasl.password));
+        let login = format!("{}:{}@", encode(&sasl.user), encode(&sasl.password.current()));
         (login, format!("\nsasl_mechanism = {:?}", sasl.mechanism.name()))
     });
     let keys = format!(

@@ -10,7 +10,6 @@ use std::sync::{Arc, OnceLock};
 
 use anyhow::Context;
 use consign_socket::lookup;
-use consign_socket::password::Password;
 use consign_store::driver::server_pool::Servers;
 use consign_store::retention::Keeping;
 use consign_store::{Outbox, mysql, postgres, sqlite};
@@ -212,7 +211,7 @@ fn connect_failure(url: &ConnectionUrl) -> String {
 /// thread of the runtime for that long.
 async fn load_first_token(password: &Secret) -> anyhow::Result<()> {
     if password.is_generated() {
-        let password = Password::new(&password.for_client());
+        let password = password.for_client();
         tokio::task::spawn_blocking(move || password.current()).await?;
     }
     Ok(())
@@ -228,8 +227,6 @@ fn driver_url(url: &ConnectionUrl) -> String {
 mod tests {
     use std::sync::{Arc, OnceLock};
 
-    use consign_socket::password::from_generator;
-
     use super::*;
     use crate::Environment;
 
@@ -239,12 +236,12 @@ mod tests {
         let mut config = Config::read("consign.toml", text, ".".as_ref(), &Environment::default()).unwrap();
         let first_thread = Arc::new(OnceLock::new());
         let recorded = Arc::clone(&first_thread);
-        let option = from_generator("first token", move || {
+        let password = Secret::generated(move || {
             recorded.get_or_init(|| std::thread::current().id());
             Ok("token".into())
         });
         let url = config.store.database.server_url_mut().unwrap();
-        url.password = Some(Secret::generated(option));
+        url.password = Some(password);
 
         open_store_to(&config, Reach::Nothing).await.unwrap();
 

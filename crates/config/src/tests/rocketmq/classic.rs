@@ -15,7 +15,7 @@ fn the_credentials_and_tls_need_no_url() {
     let admin = crate::parts::rocketmq::admin(&cluster).unwrap().unwrap();
 
     let credentials = admin.options().credentials.as_ref().unwrap();
-    assert_eq!((&*credentials.access_key, &*credentials.secret_key), ("app", "s3cr3t"));
+    assert_eq!((&*credentials.access_key, &*credentials.secret_key.current()), ("app", "s3cr3t"));
     assert!(cluster.is_classic() && admin.options().tls.is_some());
     assert!(!format!("{cluster:?}").contains("s3cr3t"));
 }

@@ -62,8 +62,8 @@ pub struct Options {
     /// `mysql://user:password@host:port/database`. A parameter of another driver that asks for a verified server,
     /// such as `sslaccept=strict`, is applied. Sessions use `utf8mb4`, whatever `charset` says.
     pub url: String,
-    /// Overrides the password in the URL. It can be the result of [`consign_socket::password::from_file`].
-    pub password: Option<String>,
+    /// Overrides the password in the URL.
+    pub password: Option<Password>,
     /// The session time zone, which must match the producers' timestamps. `None` uses the server's.
     pub time_zone: Option<String>,
     pub encryption: Encryption,
@@ -115,7 +115,7 @@ impl Options {
             .timezone(self.time_zone.clone());
         check_time_zone(self.time_zone.as_deref())?;
         if let Some(password) = &self.password {
-            options = options.password(&Password::new(password).current());
+            options = options.password(&password.current());
         }
 
         // Remove the brackets around an IPv6 address, which DNS and certificate checks do not accept.
@@ -134,7 +134,7 @@ impl Options {
         }
 
         // RDS asks for an IAM token as clear text, which only a verified server may get.
-        let is_token = self.password.as_deref().is_some_and(|option| Password::new(option).is_generated());
+        let is_token = self.password.as_ref().is_some_and(Password::is_generated);
         if is_token && matches!(options.get_ssl_mode(), MySqlSslMode::VerifyIdentity) {
             options = options.enable_cleartext_plugin(true);
         }
@@ -236,7 +236,7 @@ impl Database {
     fn with(address: MySqlConnectOptions, options: &Options) -> Self {
         let Options { connections_max, connect_timeout, unit_timeout, .. } = *options;
         let sessions = Sessions::new(unit_timeout);
-        let password = options.password.as_deref();
+        let password = options.password.clone();
         let connector = Connector::new(sessions, with_utf8mb4(address), password, connect_timeout);
         Self {
             pools: Arc::new(Pools::new(connector, &ServerLogin::unbounded(), connections_max, unit_timeout)),

@@ -214,7 +214,7 @@ impl Database {
             signatures: Arc::default(),
             abandoned_commit: Arc::default(),
         };
-        let connector = Connector::new(sessions, address, password.as_deref(), connect_timeout);
+        let connector = Connector::new(sessions, address, password, connect_timeout);
         Self {
             pools: Arc::new(Pools::new(connector, &ServerLogin::unbounded(), connections_max, unit_timeout)),
         }

@@ -26,8 +26,8 @@ const SQLX_PARAMETER_COUNT: usize = 8;
 pub struct Options {
     /// `postgres://user:password@host:port/database`, optionally with [`Self::PARAMETERS`].
     pub url: String,
-    /// Overrides the password in the URL. It can be the result of [`consign_socket::password::from_file`].
-    pub password: Option<String>,
+    /// Overrides the password in the URL.
+    pub password: Option<Password>,
     /// The time zone of the values in `timestamp` columns, which have none themselves. `None` is UTC.
     pub time_zone: Option<String>,
     /// The schema of all tables whose names have none, or a comma-separated search path. `None` uses the role's `search_path`.
@@ -140,7 +140,7 @@ impl Options {
         // Always give sqlx a password, even an empty one. Otherwise it reads ~/.pgpass and logs its malformed
         // lines.
         let fallback = || url.password().is_none().then(|| env::var("PGPASSWORD").unwrap_or_default());
-        let configured = self.password.as_deref().map(|option| Password::new(option).current());
+        let configured = self.password.as_ref().map(Password::current);
         let password = configured.or(take(&["password"])).or_else(fallback);
 
         // sqlx logs the value of a parameter that it does not know.
