@@ -359,8 +359,9 @@ impl SelectedTables {
             statements.extend(missing_table(session, "consign_history", CREATE_CONSIGN_HISTORY).await?);
         }
 
-        if self.effects {
-            statements.extend(crate::effect::tables::migration(session).await?);
+        // `discard` and `purge` use existing tables of HTTP calls, even if the config makes no calls any more.
+        if self.effects || self.outbox.is_some() {
+            statements.extend(crate::effect::tables::migration(session, self.effects).await?);
         }
         if self.requests {
             statements

@@ -50,6 +50,7 @@ impl ServiceTables {
         let outbox = relay.open_outbox(store.clone(), self.outbox.clone());
         let outbox = outbox.check_schema().await.map_err(to_start_error)?;
         if self.records_calls {
+            outbox.table().reject_outdated_call_tables().await.map_err(to_start_error)?;
             // The query fails if a table is missing, whichever destination it names.
             outbox.table().open_effects("", Duration::ZERO, 0).await.map_err(to_start_error)?;
         }

@@ -3,16 +3,11 @@
 //! consign records each HTTP call under its event id. If a producer reused that id for another refund, the old
 //! result would pass for the new one's. So the store compares their fingerprints before the call is sent.
 
-use std::time::Duration;
-
 use sha2::{Digest, Sha256};
 
 use crate::event::{Aggregate, Event};
 use crate::outcome::Outcome;
 use crate::route::DestinationName;
-
-/// Retry interval for an event that waits for `consign migrate`.
-const MIGRATION_POLL: Duration = Duration::from_secs(10);
 
 /// Identifies a request, for comparison with the records stored under its event id.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,23 +67,13 @@ pub enum IdConflict {
     /// The result belongs to an earlier row: it has no digest, or the table generated the id twice.
     #[error("the event id was used before, for an earlier row whose request {0} confirmed")]
     EarlierRow(DestinationName),
-    /// The tables are keyed by the id alone, and this other outbox has a record under it.
-    #[error("the outbox {0} has used the same event id, and the effect tables cannot keep both calls")]
-    OtherOutbox(String),
 }
 
 impl IdConflict {
-    /// Returns an outcome that does not count as a failure. With a delay in `again` the event is tried again, and
-    /// without one it waits for an operator.
+    /// Returns the outcome that leaves the event to an operator. The row may be the same request after an edit, and a
+    /// new key would then repeat its effect.
     pub(super) fn outcome(&self) -> Outcome {
-        let (advice, again) = match self {
-            // The row may be the same request after an edit, and a new key would then repeat its effect.
-            Self::Confirmed(_) | Self::InDoubt(_) | Self::EarlierRow(_) => (
-                "run `consign dead requeue ID --new-effect` to send it under a new idempotency key, or discard it",
-                None,
-            ),
-            Self::OtherOutbox(_) => ("run `consign migrate`", Some(MIGRATION_POLL)),
-        };
-        Outcome::Doubtful { reason: format!("not sent: {self}; {advice}"), again }
+        let advice = "run `consign dead requeue ID --new-effect` to send it under a new idempotency key, or discard it";
+        Outcome::Doubtful { reason: format!("not sent: {self}; {advice}"), again: None }
     }
 }

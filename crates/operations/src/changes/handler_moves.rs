@@ -69,6 +69,8 @@ impl HandlerMoves {
             return Ok(CrossedMoves::default());
         }
         let ids: Vec<_> = events.iter().map(|event| event.id.clone()).collect();
+        // An outdated table has records, so it must not count as missing.
+        outbox.reject_outdated_call_tables().await?;
         let calls = unless_missing(outbox.effects(&ids).await)?;
         // A row that is itself a stored push keeps its id.
         let originals = events.iter().filter(|event| event.pushed_by().is_none());

@@ -458,9 +458,7 @@ fn verdict(
     let is_decided = |record: &TracedRecord| {
         matches!(record.resolution.as_deref(), Some("kept" | "reprocessed" | "discarded"))
     };
-    let see = |command: &str, record: &TracedRecord| {
-        record.id.map(|id| format!("; see `consign {command}{id}`")).unwrap_or_default()
-    };
+    let see = |command: &str, record: &TracedRecord| format!("; see `consign {command}{}`", record.id);
 
     Some(match state_of(found, operation.as_ref().ok(), event_id) {
         ConsumerState::Applied

@@ -491,7 +491,7 @@ fn report_with_resolution(
             format!("{text}; resolved by an operator: {resolution}"),
         );
     }
-    let id = record.and_then(|record| record.id);
+    let id = record.map(|record| record.id);
     let see = id.map(|id| format!("; see `{command}{id}`")).unwrap_or_default();
     lines.fact(stage, Evidence::Missing, at, format!("{text}{see}"));
     if let Some(id) = id {

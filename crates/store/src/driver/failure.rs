@@ -34,7 +34,7 @@ pub(crate) fn answer(answer: &dyn DatabaseError) -> StoreError {
     known.unwrap_or_else(|| StoreError::Data(answer.to_string()))
 }
 
-/// Adds the advice to migrate to a schema error, for tables that an older release did not create.
+/// Adds the advice to migrate to a schema error, for a statement on one of consign's own tables.
 pub(crate) fn with_migration_advice(error: impl Into<UnitError>) -> UnitError {
     let error = error.into();
     match error.meaning() {
@@ -52,6 +52,11 @@ pub(crate) fn with_migration_advice(error: impl Into<UnitError>) -> UnitError {
         | StoreError::Data(_)
         | StoreError::Mismatch(_) => error,
     }
+}
+
+/// Returns the error for one of consign's own tables that lacks a column.
+pub(crate) fn outdated_table(table: &str) -> StoreError {
+    StoreError::Schema(format!("table {table} has an outdated layout: run `consign migrate`"))
 }
 
 /// Returns whether an error shows that a table or a column is missing. A caller may then treat an optional table as

@@ -12,6 +12,7 @@ use consign_failpoint as failpoint;
 
 use super::EffectRecords;
 use super::tables::{CallTable, CallTables, RequestOrigin, StoredCalls};
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
@@ -39,9 +40,10 @@ pub(super) async fn record_calls(
     calls: &[StartingCall],
 ) -> Result<Vec<CallHistory>, UnitError> {
     let tables = CallTables::of(session, prepared).await?;
-    insert(session, tables, calls).await?;
+    insert(session, tables, calls).await.map_err(with_migration_advice)?;
     // If two outboxes use the same id concurrently, the locks ensure that at least one sees the other's record.
-    let known = tables.read(session, &calls.iter().map(StartingCall::id).collect::<Vec<_>>(), true).await?;
+    let ids: Vec<&str> = calls.iter().map(StartingCall::id).collect();
+    let known = tables.read(session, &ids, true).await.map_err(with_migration_advice)?;
     failpoint::pass("effect.before_doubt");
     let mut histories = Vec::with_capacity(calls.len());
     for call in calls {
@@ -99,20 +101,16 @@ async fn record_call_with_reused_id(
         known = insert_and_read(session, tables, call).await?;
     }
 
-    let other_outbox =
-        known.others.get(id).and_then(|others| others.first()).map(|origin| origin.outbox.clone());
+    let is_shared = known.others.contains_key(id);
     let conflict = call.conflict(&known, tables);
     // The key derives from the id, so the provider would treat this call as a duplicate of the other request.
     let needs_new_key =
-        conflict.is_some() || call.was_corrected(&known) || other_outbox.is_some() && call.is_first(&known);
+        conflict.is_some() || call.was_corrected(&known) || is_shared && call.is_first(&known);
 
-    // Unmigrated tables have one record per id, so they cannot serve two outboxes. A conflict within this
-    // outbox refuses the call unless a duplicate is harmless.
-    let rejection = match &other_outbox {
-        Some(outbox) if !tables.migrated => Some(IdConflict::OtherOutbox(outbox.clone())),
-        Some(_) | None => conflict.filter(|_| call.request.as_ref().is_some_and(|request| !request.harmless)),
-    };
-    if let Some(conflict) = rejection {
+    // A conflict within this outbox refuses the call unless a duplicate is harmless.
+    if let Some(conflict) = conflict
+        && call.request.as_ref().is_some_and(|request| !request.harmless)
+    {
         // No request will be sent, so remove the record that this attempt inserted.
         if call.inserted_in_doubt_record(&known) {
             tables.delete(session, CallTable::InDoubt, &[id]).await?;
@@ -121,7 +119,7 @@ async fn record_call_with_reused_id(
     }
 
     // The insert added no record, because a unique index on the id still holds the other outbox's.
-    if other_outbox.is_some() && !known.records.doubts.contains_key(id) {
+    if is_shared && !known.records.doubts.contains_key(id) {
         tables.allow_shared_ids(session).await?;
     }
     if needs_new_key {

@@ -20,7 +20,6 @@ use super::before_call::{CallHistory, StartingCall, insert, record_calls};
 use super::results;
 use super::tables::CallTables;
 use crate::driver::database::{Backend, Purpose};
-use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Query, query};
 use crate::outbox::Outbox;
 use crate::outbox::relay::settling::micros;
@@ -74,7 +73,7 @@ async fn run_writer(outbox: Outbox, mut waiting: mpsc::Receiver<QueuedCall>) {
 async fn commit(outbox: &Outbox, calls: Arc<[StartingCall]>) -> Result<Vec<CallHistory>, StoreError> {
     let prepared = outbox.prepared().await?;
     let unit = outbox.store().transact(Purpose::Claim, move |session| {
-        async move { record_calls(session, &prepared, &calls).await.map_err(with_migration_advice) }.boxed()
+        async move { record_calls(session, &prepared, &calls).await }.boxed()
     });
     outbox.reset_if_stale(unit.await)
 }
@@ -141,9 +140,8 @@ impl InDoubtTable {
 impl InDoubtLog for InDoubtTable {
     /// Returns the call's idempotency key, and what is known about earlier calls for its event.
     async fn depart(&self, outgoing: &OutgoingCall) -> Result<(String, Past), StoreError> {
-        self.enqueue(outgoing, None)
-            .await?
-            .map_err(|conflict| StoreError::Schema(format!("{conflict}: run `consign migrate`")))
+        // Only a call with a fingerprint can have a conflict.
+        self.enqueue(outgoing, None).await?.map_err(|conflict| StoreError::Data(conflict.to_string()))
     }
 
     /// Like `depart`, and also detects a different request under the same event id. The relay uses this one.

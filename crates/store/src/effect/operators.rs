@@ -12,7 +12,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use super::follow_up::Detail;
-use super::tables::{CallTable, CallTables, StoredCalls};
+use super::tables::{CallTable, CallTables, StoredCalls, reject_outdated};
 use super::{EffectRecords, InDoubtRecord, ResultRecord, results};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
@@ -63,11 +63,9 @@ impl<D: Backend> Outbox<D> {
         Ok(known.records)
     }
 
-    /// Returns whether both call tables have the current layout, which `consign migrate` creates.
-    pub async fn effect_tables_are_current(&self) -> Result<bool, StoreError> {
-        self.store()
-            .read(|session| async { Ok(super::tables::migration(session).await?.is_empty()) }.boxed())
-            .await
+    /// Fails if a table of HTTP calls exists and must be migrated.
+    pub async fn reject_outdated_call_tables(&self) -> Result<(), StoreError> {
+        self.store().read(|session| reject_outdated(session).boxed()).await.map(drop)
     }
 
     /// Reads all records with these ids, including those of other outboxes.
@@ -102,6 +100,7 @@ impl<D: Backend> Outbox<D> {
             self.store().list(listed(EFFECT_COUNT), read).await?.pop().unwrap_or_default();
         let mut open = OpenEffects { doubtful, doubled, ..OpenEffects::default() };
         if limit > 0 {
+            self.reject_outdated_call_tables().await?;
             open.doubts = self.store().list(listed(IN_DOUBT_LIST), InDoubtRecord::read).await?;
             open.doubles =
                 self.store().list(listed(RESULT_LIST).set("doubled", true), ResultRecord::read).await?;
@@ -111,6 +110,7 @@ impl<D: Backend> Outbox<D> {
 
     /// Returns the newest results that need no operator action.
     pub async fn latest_results(&self, limit: u32) -> Result<Vec<ResultRecord>, StoreError> {
+        self.reject_outdated_call_tables().await?;
         let select =
             query(&Sql::own(self.dialect(), RESULT_LIST)).set("outbox", self.mapping().table().as_str());
         self.store().list(select.set("doubled", false).set("limit", limit), ResultRecord::read).await

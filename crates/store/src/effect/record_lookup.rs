@@ -151,9 +151,6 @@ async fn find_unrecorded(
     ids: Vec<String>,
 ) -> Result<Unrecorded, UnitError> {
     let tables = CallTables::of(session, prepared).await?;
-    if !tables.migrated {
-        return Ok(Unrecorded::default());
-    }
 
     // A long list is split, and each part returns one row.
     let texts: Vec<&str> = ids.iter().map(String::as_str).collect();

@@ -92,7 +92,7 @@ pub(super) async fn save_response(
         let update = tables
             .query(session, IN_DOUBT_LATE_RESPONSE)
             .set("id", &ending.event.id)
-            .set("digest", digest(tables, ending));
+            .set("digest", digest(ending));
         bind_answers(update, &std::iter::once(&ending.answer)).execute(session).await?;
         for table in CallTable::BOTH {
             flag_if_duplicate(session, tables, table, ending, ending.answer.done_as()).await?;
@@ -101,9 +101,8 @@ pub(super) async fn save_response(
     Ok(())
 }
 
-/// Returns the digest of the request; `None` if the tables do not have that column yet.
-fn digest(tables: CallTables<'_>, ending: &Ending) -> Option<String> {
-    tables.migrated.then(|| Fingerprint::new(&ending.event, ending.harmless).digest)
+fn digest(ending: &Ending) -> String {
+    Fingerprint::new(&ending.event, ending.harmless).digest
 }
 
 /// Flags a duplicate execution if `reference` differs from the recorded one, unless duplicates are harmless.
@@ -204,7 +203,7 @@ async fn insert_results(
         .list("id", endings.iter().map(|ending| &ending.event.id))
         .list("destination", endings.iter().map(|ending| ending.destination.as_str()))
         .list("key", endings.iter().map(|ending| &ending.key))
-        .list("digest", endings.iter().map(|ending| digest(tables, ending)))
+        .list("digest", endings.iter().map(|ending| digest(ending)))
         .list("since", endings.iter().map(since));
     let insert = bind_answers(insert, &endings.iter().map(|ending| &ending.answer));
     insert.execute(session).await.map(drop)

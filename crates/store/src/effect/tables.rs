@@ -1,21 +1,21 @@
 //! Reads, writes and migrates the two tables that record HTTP calls. `consign_effect_doubt` has the calls
 //! whose outcome is unknown, and `consign_effect_result` has the provider's final answers.
 //!
-//! Rows are keyed by event id and outbox, and store a digest of their request. Unmigrated tables are keyed by
-//! event id alone and lack the digest. Every statement works with both layouts.
+//! Rows are keyed by event id and outbox, and store a digest of their request. The tables of data format 2 are
+//! keyed by event id alone and lack the digest, so they must be migrated first. Their rows then have a NULL digest.
 //!
 //! An application may reuse an event id, and the old record must not count as the answer to the new request. So
 //! [`StoredCalls`] compares each record with the [`Fingerprint`] of the request, and reports an [`IdConflict`].
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::atomic::Ordering;
 
 use consign_core::effect::{Fingerprint, IdConflict, Verdict};
 use consign_core::route::DestinationName;
 use uuid::Uuid;
 
 use super::{EffectRecords, InDoubtRecord, ResultRecord};
+use crate::driver::failure::outdated_table;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
@@ -28,8 +28,6 @@ use crate::statement::flag::Flag;
 use crate::table::introspection::catalog::own_columns;
 use crate::table::mapping::{Identifier, Names, OutboxMapping};
 
-/// How often a running relay checks whether outdated tables have been migrated.
-const LAYOUT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum rounding error of a `created_at` column without fractional seconds.
 const ROUNDING_MICROS: i64 = 1_000_000;
 
@@ -55,8 +53,8 @@ impl CallTable {
     }
 }
 
-/// Returns the statements that create or migrate the tables, or none if both are up to date.
-pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
+/// Returns the statements that migrate outdated tables. If the tables `are_needed`, missing ones are created too.
+pub(crate) async fn migration(session: &mut Session<'_>, are_needed: bool) -> Result<Vec<String>, UnitError> {
     let dialect = session.dialect();
     let mut statements = Vec::new();
     for (table, file) in
@@ -70,34 +68,26 @@ pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, 
         // Only a database that cannot alter the table in place has a statement to restore its rows.
         let [extend, restore] = [EXTEND_CONSIGN_EFFECT, RESTORE_CONSIGN_EFFECT].map(render);
         match table.is_migrated(session).await? {
-            None => statements.push(create),
+            None if are_needed => statements.push(create),
             Some(false) if !restore.is_empty() => statements.push([extend, create, restore].join(";\n")),
             Some(false) if !extend.is_empty() => statements.push(extend),
-            Some(_) => {}
+            None | Some(_) => {}
         }
     }
     Ok(statements)
 }
 
-/// Caches whether the tables are migrated, with the time of the last check.
-#[derive(Debug, Default)]
-pub(crate) struct MigrationCache(Mutex<Option<(bool, Instant)>>);
-
-impl MigrationCache {
-    async fn is_migrated(&self, session: &mut Session<'_>) -> Result<bool, UnitError> {
-        let known = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((migrated, at)) = known
-            && (migrated || at.elapsed() < LAYOUT_CHECK_INTERVAL)
-        {
-            return Ok(migrated);
+/// Fails if a table must be migrated. Returns whether both tables exist.
+pub(super) async fn reject_outdated(session: &mut Session<'_>) -> Result<bool, UnitError> {
+    let mut both_exist = true;
+    for table in CallTable::BOTH {
+        match table.is_migrated(session).await? {
+            Some(true) => {}
+            Some(false) => return Err(outdated_table(table.name()).into()),
+            None => both_exist = false,
         }
-        let mut migrated = true;
-        for table in CallTable::BOTH {
-            migrated &= table.is_migrated(session).await? == Some(true);
-        }
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((migrated, Instant::now()));
-        Ok(migrated)
     }
+    Ok(both_exist)
 }
 
 /// The two call tables, restricted to one outbox.
@@ -106,15 +96,13 @@ pub(super) struct CallTables<'p> {
     pub prepared: &'p Prepared,
     /// The name of the outbox's table, as the config spells it.
     pub outbox: &'p str,
-    /// Whether both tables have the current layout.
-    pub migrated: bool,
 }
 
 /// Identifies the request that a row was written for.
 pub(super) struct RequestOrigin {
     pub outbox: String,
     pub destination: String,
-    /// `None` if the row was written without a digest.
+    /// `None` if the row is from data format 2, or only assigns a key.
     digest: Option<String>,
     /// When the first call of a result started, in microseconds since the Unix epoch.
     started_micros: Option<i64>,
@@ -183,14 +171,17 @@ impl StoredCalls {
 }
 
 impl<'p> CallTables<'p> {
+    /// Fails if a table must be migrated, so that no call is sent whose result could not be stored.
     pub(super) async fn of(session: &mut Session<'_>, prepared: &'p Prepared) -> Result<Self, UnitError> {
-        let migrated = prepared.effect_layout.is_migrated(session).await?;
-        Ok(Self { prepared, outbox: prepared.names[OutboxMapping::TABLE].as_str(), migrated })
+        if !prepared.has_current_call_tables.load(Ordering::Relaxed) && reject_outdated(session).await? {
+            prepared.has_current_call_tables.store(true, Ordering::Relaxed);
+        }
+        Ok(Self { prepared, outbox: prepared.names[OutboxMapping::TABLE].as_str() })
     }
 
-    /// Returns a statement for the current layout, with `:outbox` set.
+    /// Returns a statement with `:outbox` set.
     pub(super) fn query(self, session: &Session<'_>, file: File) -> Query {
-        query(&session.own_with_flags(file, [(Flag::DIGEST, self.migrated)])).set("outbox", self.outbox)
+        query(&session.own(file)).set("outbox", self.outbox)
     }
 
     /// Reads the records of `ids`, and locks them if `locked` is set. A settle replaces an in-doubt record
@@ -203,8 +194,7 @@ impl<'p> CallTables<'p> {
     ) -> Result<StoredCalls, sqlx::Error> {
         let mut known = StoredCalls::default();
         for (table, file) in CallTable::BOTH.into_iter().zip([IN_DOUBT_SELECT, RESULT_SELECT]) {
-            let select =
-                query(&session.own_with_flags(file, [(Flag::LOCKED, locked), (Flag::DIGEST, self.migrated)]));
+            let select = query(&session.own_with_flags(file, [(Flag::LOCKED, locked)]));
             for row in select.list("ids", ids).fetch_all(session).await? {
                 self.add(&mut known, table, &row)?;
             }
@@ -218,7 +208,7 @@ impl<'p> CallTables<'p> {
         let origin = RequestOrigin {
             outbox: row.get("outbox")?,
             destination: row.get("destination")?,
-            digest: if self.migrated { row.get("digest")? } else { None },
+            digest: row.get("digest")?,
             started_micros: if table == CallTable::Results { row.get("started_micros")? } else { None },
         };
         if origin.outbox != self.outbox {
@@ -256,7 +246,7 @@ impl<'p> CallTables<'p> {
     /// index on the id alone. The statement is empty for a database that has no such index.
     pub(super) async fn allow_shared_ids(self, session: &mut Session<'_>) -> Result<(), sqlx::Error> {
         let statement = session.own(IN_DOUBT_SHARE_IDS).sql();
-        if self.migrated && !statement.is_empty() {
+        if !statement.is_empty() {
             session.run(statement).await?;
         }
         Ok(())

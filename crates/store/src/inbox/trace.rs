@@ -18,9 +18,8 @@ use crate::operators::record::draft::comparison_digest;
 use crate::operators::record::draft::identity::{MessageIdentity, StoredMessages};
 use crate::operators::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
 use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_FIND};
-use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog::own_columns_unless_hidden;
+use crate::table::introspection::catalog::has_own_table;
 
 /// Maximum number of conflicts reported for one business key.
 const CONFLICTS_MAX: usize = 100;
@@ -29,13 +28,13 @@ const CONFLICTS_MAX: usize = 100;
 /// No table stores it.
 pub const REPLACED: &str = "replaced";
 
-/// One of consign's own tables, with the query that looks up a consumer's rows by a list of keys.
-type LookupTable = (&'static str, File);
+/// One of consign's own tables, a column that it must have, and the query that looks up a consumer's rows by their keys.
+type LookupTable = (&'static str, &'static str, File);
 
-const PARKED: LookupTable = ("consign_parked_delivery", PARKED_FIND);
-const DEAD: LookupTable = ("consign_dead_delivery", DEAD_DELIVERY_FIND);
-const CONFLICTS: LookupTable = ("consign_conflict", CONFLICT_FIND);
-const PROGRESS: LookupTable = ("consign_progress", PROGRESS_FIND);
+const PARKED: LookupTable = ("consign_parked_delivery", "consumer_name", PARKED_FIND);
+const DEAD: LookupTable = ("consign_dead_delivery", "id", DEAD_DELIVERY_FIND);
+const CONFLICTS: LookupTable = ("consign_conflict", "id", CONFLICT_FIND);
+const PROGRESS: LookupTable = ("consign_progress", "consumer_name", PROGRESS_FIND);
 
 /// A message that had the business key of an applied one, but different content.
 struct Conflict {
@@ -224,18 +223,16 @@ async fn find_messages<T>(
 /// Looks up the rows for the keys in `lookup_keys`, grouped by their first column.
 async fn find_records<T>(
     session: &mut Session<'_>,
-    (table, file): LookupTable,
+    (table, column, file): LookupTable,
     consumer: &str,
     lookup_keys: &[String],
     read: impl Fn(&Row) -> Result<T, sqlx::Error>,
 ) -> Result<HashMap<String, Vec<T>>, UnitError> {
     let mut found: HashMap<String, Vec<T>> = HashMap::new();
-    if lookup_keys.is_empty() {
+    if lookup_keys.is_empty() || !has_own_table(session, table, column).await? {
         return Ok(found);
     }
-    let Some(columns) = own_columns_unless_hidden(session, table, &["id"]).await? else { return Ok(found) };
-    let select =
-        query(&session.own_with_flags(file, [(Flag::ID, columns.contains("id"))])).set("consumer", consumer);
+    let select = query(&session.own(file)).set("consumer", consumer);
     for row in select.list("keys", lookup_keys.iter().map(Bind::lossy)).fetch_all(session).await? {
         found.entry(row.get(0)?).or_default().push(read(&row)?);
     }
@@ -254,7 +251,7 @@ fn read_conflict(row: &Row) -> Result<Conflict, sqlx::Error> {
 
 fn read_record(row: &Row) -> Result<TracedRecord, sqlx::Error> {
     Ok(TracedRecord {
-        id: if row.has("id") { row.get("id")? } else { None },
+        id: row.get("id")?,
         reason: if row.has("reason") { row.get("reason")? } else { None },
         last_seen_at: row.get("last_seen_at")?,
         resolution: row.get("resolution")?,

@@ -91,8 +91,7 @@ pub struct TracedDelivery {
 /// A conflict or dead-letter record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TracedRecord {
-    /// The record's id; `None` in a table from the first release.
-    pub id: Option<i64>,
+    pub id: i64,
     /// The reason for a dead letter.
     pub reason: Option<String>,
     pub last_seen_at: Option<String>,

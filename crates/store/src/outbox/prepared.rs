@@ -4,13 +4,14 @@
 //! with lines that flags turn on or off. [`Prepared`] holds the result for one table: each
 //! [`Sql`] field is the rendered file of about the same name in `sql/`.
 
+use std::sync::atomic::AtomicBool;
+
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 
 use crate::driver::database::Purpose;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::effect::tables::MigrationCache;
 use crate::findings::{ids, missing_columns_fix, names, status_column};
 use crate::operators::retention::{Keeping, OnSent};
 use crate::outbox::order_index::OrderIndex;
@@ -94,8 +95,8 @@ pub(crate) struct Prepared {
     /// These two decide when a write is read back, to detect a trigger that undoes it.
     pub(super) claim_read_back: ReadBack,
     pub(super) settle_read_back: ReadBack,
-    /// Whether the tables of HTTP calls are migrated.
-    pub(crate) effect_layout: MigrationCache,
+    /// Whether the tables of HTTP calls are known to need no migration.
+    pub(crate) has_current_call_tables: AtomicBool,
     /// `None` if the database does not support exclusive mode.
     pub(super) leader_lease: Option<LeaderLease>,
 }
@@ -238,7 +239,7 @@ impl Prepared {
             rejected_rows: RejectedRows::default(),
             claim_read_back: ReadBack::default(),
             settle_read_back: ReadBack::default(),
-            effect_layout: MigrationCache::default(),
+            has_current_call_tables: AtomicBool::new(false),
             leader_lease: LeaderLease::read(session, mapping).await?,
             names: names.clone(),
             time_zone: None,

@@ -1,8 +1,8 @@
-//! Upgrades from the data of release 973a144, with and without a migration.
+//! Upgrades from data format 2, whose tables of HTTP calls must be migrated.
 
 use consign_stub::Stub;
 
-use super::format1::{ON_MYSQL, ON_SQLITE, OldRelay, assert_no_loss_or_duplicate};
+use super::format1::assert_no_loss_or_duplicate;
 use crate::harness::child::drain;
 use crate::harness::command::run_command;
 use crate::harness::{Child, Deployment, WAIT_LIMIT};
@@ -11,11 +11,11 @@ const MYSQL: &str = include_str!("format2/mysql.sql");
 const SQLITE: &str = include_str!("format2/sqlite.sql");
 const QUEUE: &str = include_str!("format2/queue.sql");
 
-/// The idempotency key under which version 973a144 sent the call `call-keyed`.
+/// The idempotency key under which format 2 sent the call `call-keyed`.
 const KEY: &str = "7bf53056-8b02-850d-b468-bc3b132c47f7";
 
 /// The events are those of format 1, in the same states.
-async fn events_and_calls_continue(deployment: Deployment, old: OldRelay, migrate: bool) {
+async fn events_and_calls_continue(deployment: Deployment) {
     let stub = Stub::start(0, &deployment.config.with_file_name("ledger.db")).await.unwrap();
     let provider = |name: &str, path: &str, second_copy: &str| {
         format!(
@@ -30,10 +30,17 @@ async fn events_and_calls_continue(deployment: Deployment, old: OldRelay, migrat
         let keyed = provider("keyed", "refunds", "'recognised'\nkey_hours = 24");
         [outbox, keyed, provider("blind", "messages", "'harmful'"), text].concat()
     });
-    if migrate {
-        run_command(&["migrate"], &deployment.config).assert_success();
-        run_command(&["migrate"], &calls).assert_success();
-    }
+
+    let states = "SELECT CONCAT_WS('|', event_id, status, attempts) FROM provider_call ORDER BY event_id";
+    let before = deployment.lines(states).await;
+    let refused = run_command(&["relay"], &calls);
+    let has_advice = refused.mentions("outdated layout") && refused.mentions("consign migrate");
+    assert!(refused.code != 0 && has_advice, "{}", refused.stderr);
+    assert_eq!(deployment.lines(states).await, before);
+    assert_eq!([1, 2, 3, 4].map(|order| stub.requests(order).0), [0; 4]);
+
+    run_command(&["migrate"], &deployment.config).assert_success();
+    run_command(&["migrate"], &calls).assert_success();
     // Simulate a restored backup: the completed call is due again.
     deployment.run("UPDATE provider_call SET status = 'NEW' WHERE event_id = 'call-done'").await;
 
@@ -50,27 +57,16 @@ async fn events_and_calls_continue(deployment: Deployment, old: OldRelay, migrat
         deployment.lines("SELECT event_id FROM provider_call WHERE status = 'DEAD'").await,
         ["call-blind"]
     );
-    assert_no_loss_or_duplicate(deployment, old).await;
+    assert_no_loss_or_duplicate(deployment).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
-async fn mysql_data_continues_without_a_migration() {
-    events_and_calls_continue(Deployment::from_mysql_dump(MYSQL, QUEUE).await, ON_MYSQL(), false).await;
+async fn mysql_data_is_refused_until_it_is_migrated_and_then_continues() {
+    events_and_calls_continue(Deployment::from_mysql_dump(MYSQL, QUEUE).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
-async fn migrated_mysql_data_continues() {
-    events_and_calls_continue(Deployment::from_mysql_dump(MYSQL, QUEUE).await, ON_MYSQL(), true).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn sqlite_data_continues_without_a_migration() {
-    events_and_calls_continue(Deployment::from_sqlite_dump(SQLITE, QUEUE).await, ON_SQLITE(), false).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn migrated_sqlite_data_continues() {
-    events_and_calls_continue(Deployment::from_sqlite_dump(SQLITE, QUEUE).await, ON_SQLITE(), true).await;
+async fn sqlite_data_is_refused_until_it_is_migrated_and_then_continues() {
+    events_and_calls_continue(Deployment::from_sqlite_dump(SQLITE, QUEUE).await).await;
 }

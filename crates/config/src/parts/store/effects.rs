@@ -31,15 +31,17 @@ pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, 
 
     let fix = "run `consign calls list`, reverse each duplicate at the provider, then run `consign calls \
          resolve`";
-    let outdated = (config.has_effects() && !outbox.effect_tables_are_current().await?).then(|| {
-        Finding::warning(
+    let checked = if config.has_effects() { outbox.reject_outdated_call_tables().await } else { Ok(()) };
+    let outdated = match checked {
+        Ok(()) => None,
+        Err(StoreError::Schema(_)) => Some(Finding::error(
             "effect-table-outdated",
             "consign_effect_result",
-            "the HTTP call tables identify a call by event id alone: an event is blocked if another outbox \
-             has used its id, and a reused id may go undetected",
+            "the tables of HTTP calls have an outdated layout, so no relay starts",
             "run `consign migrate`",
-        )
-    });
+        )),
+        Err(error) => return Err(error),
+    };
 
     let found = doubled.into_iter().filter(|(_, count)| *count > 0);
     Ok(found

@@ -68,6 +68,9 @@ pub async fn check_relayed(
 ) -> Result<RelayOutbox, StoreError> {
     // This query fails if the tables of HTTP calls are missing. Its counts are not needed.
     effects::open(config, opened.table()).await?;
+    if config.has_effects() {
+        opened.table().reject_outdated_call_tables().await?;
+    }
     // For a Kafka destination with a `debezium` section, warn of columns that Debezium would publish differently.
     if let Some(table) = &outbox.append_only {
         for Finding { subject, text, fix, .. } in

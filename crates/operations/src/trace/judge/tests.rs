@@ -147,7 +147,7 @@ fn line(found: TracedDelivery, operation: &Result<Operation, String>) -> (Eviden
 fn a_marker_distinguishes_applied_duplicate_and_conflicting_events() {
     let with = |marker| TracedDelivery { marker: Some(marker), dated: true, ..TracedDelivery::default() };
     let record = |resolution: Option<&str>| TracedRecord {
-        id: Some(3),
+        id: 3,
         resolution: resolution.map(str::to_owned),
         ..TracedRecord::default()
     };
@@ -170,7 +170,7 @@ fn a_marker_distinguishes_applied_duplicate_and_conflicting_events() {
 #[test]
 fn without_a_marker_the_message_is_parked_dead_stale_or_missing() {
     let dead = |resolution: Option<&str>| TracedRecord {
-        id: Some(7),
+        id: 7,
         reason: Some("no such account".into()),
         resolution: resolution.map(str::to_owned),
         ..TracedRecord::default()

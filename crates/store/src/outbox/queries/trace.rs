@@ -20,7 +20,7 @@ use crate::outbox::relay::claim::decode_row;
 use crate::outbox::row::StoredRow;
 use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SEARCH, EVENT_TRACE};
 use crate::statement::flag::{Flag, status_flags};
-use crate::table::introspection::catalog::own_columns_unless_hidden;
+use crate::table::introspection::catalog::has_own_table;
 use crate::table::mapping::STATUSES;
 
 impl<D: Backend> Outbox<D> {
@@ -138,10 +138,10 @@ async fn read_logged_attempts(
     event_id: &EventId,
     limit: u32,
 ) -> Result<Option<Vec<TracedAttempt>>, UnitError> {
-    let Some(columns) = own_columns_unless_hidden(session, "consign_attempt", &["started_at"]).await? else {
+    if !has_own_table(session, "consign_attempt", "started_at").await? {
         return Ok(None);
-    };
-    let text = session.own_with_flags(ATTEMPT_FIND, [(Flag::STARTED_AT, columns.contains("started_at"))]);
+    }
+    let text = session.own(ATTEMPT_FIND);
     let rows = query(&text).searching().set("id", event_id).set("limit", limit).fetch_all(session).await?;
     let attempts = rows.iter().map(|row| {
         Ok(TracedAttempt {
@@ -177,7 +177,7 @@ async fn read_inline_success(
 }
 
 fn attempt_duration(row: &Row) -> Result<Option<Duration>, sqlx::Error> {
-    let micros: Option<i64> = if row.has("took_micros") { row.get("took_micros")? } else { None };
+    let micros: Option<i64> = row.get("took_micros")?;
     Ok(micros.and_then(|micros| u64::try_from(micros).ok()).map(Duration::from_micros))
 }
 

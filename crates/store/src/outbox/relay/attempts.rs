@@ -9,6 +9,7 @@
 use consign_core::event::EventId;
 use consign_core::settle::Trial;
 
+use crate::driver::failure::outdated_table;
 use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::retention::{AttemptLog, Keeping, OnSent};
@@ -62,7 +63,7 @@ struct AttemptStatements {
 }
 
 impl AttemptLogger {
-    /// Checks whether the log table exists and which columns it has, and renders the statements.
+    /// Checks whether the log table exists, and renders the statements.
     pub(crate) async fn read(
         session: &mut Session<'_>,
         names: &Names,
@@ -72,9 +73,13 @@ impl AttemptLogger {
         relay: &str,
     ) -> Result<Self, UnitError> {
         let columns = own_columns(session, "consign_attempt", &["started_at"]).await?;
-        let has_started_at = columns.as_ref().is_some_and(|columns| columns.contains("started_at"));
+        // Otherwise the settle would fail, after its events have been published.
+        if columns.as_ref().is_some_and(|columns| !columns.contains("started_at")) {
+            return Err(outdated_table("consign_attempt").into());
+        }
+
         let dialect = session.dialect();
-        let flags = [(Flag::STARTED, has_started_at), (Flag::ID_PREFIX, !ids.prefix().is_empty())];
+        let flags = [(Flag::ID_PREFIX, !ids.prefix().is_empty())];
         let text = |file| Sql::with_flags(dialect, file, names, shape, flags);
         let has_inline = has_inline_columns(shape);
         let prefers_inline = matches!(keeping.attempts, AttemptLog::Inline | AttemptLog::Failures);

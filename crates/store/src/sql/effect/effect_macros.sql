@@ -1,10 +1,9 @@
 -- Purpose: the fragments that statements on the HTTP call tables share.
 
--- The columns that `InDoubtRecord::read` and `ResultRecord::read` need. Unmigrated tables lack `digest`.
+-- The columns that `InDoubtRecord::read` and `ResultRecord::read` need.
 
 -- @define call_columns
-"event_id", "outbox", "destination", "effect_key", "second_reference",
--- ? digest: "digest",
+"event_id", "outbox", "destination", "effect_key", "second_reference", "digest",
     "outcome", "learnt_by", "status", "reference", "request_id", "body", "body_cut", "follow_up"
 -- @define in_doubt_columns
 @call_columns, "token",

@@ -6,5 +6,5 @@ UPDATE "consign_effect_doubt"
 SET "outcome" = :outcome, "learnt_by" = :learnt_by, "status" = :status, "reference" = :reference,
     "request_id" = :request_id, "body" = :body, "body_cut" = :body_cut, "follow_up" = :follow_up
 WHERE "event_id" = :id AND "outbox" = :outbox
--- ? digest:     AND ("digest" IS NULL OR "digest" = :digest)
+    AND ("digest" IS NULL OR "digest" = :digest)
     AND ("outcome" IS NULL OR "outcome" <> 'confirmed');

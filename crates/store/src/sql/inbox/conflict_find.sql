@@ -7,8 +7,8 @@ SELECT "business_key" AS business_key,
     "existing_event_id" AS existing_event_id,
     "existing" AS existing,
     @printed("last_seen_at") AS last_seen_at,
-    "resolution" AS resolution
--- ? id: , "id" AS id
+    "resolution" AS resolution,
+    "id" AS id
 FROM "consign_conflict"
 WHERE "consumer_name" = :consumer
     AND "business_key" IN (:keys)

@@ -8,8 +8,8 @@ SELECT "content_digest" AS content_digest,
     "headers" AS headers,
     "reason" AS reason,
     @printed("last_seen_at") AS last_seen_at,
-    "resolution" AS resolution
--- ? id: , "id" AS id
+    "resolution" AS resolution,
+    "id" AS id
 FROM "consign_dead_delivery"
 WHERE "consumer_name" = :consumer
     AND "content_digest" IN (:keys);

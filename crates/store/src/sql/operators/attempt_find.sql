@@ -4,8 +4,8 @@
 SELECT "relay" AS relay,
     "outcome" AS outcome,
     "detail" AS detail,
-    @printed("recorded_at") AS recorded_at
--- ? started_at: , @micros_between("started_at", "recorded_at") AS took_micros
+    @printed("recorded_at") AS recorded_at,
+    @micros_between("started_at", "recorded_at") AS took_micros
 FROM "consign_attempt" @force_index("idx_event")
 WHERE "event_id" = :id
 ORDER BY "attempt_id" DESC

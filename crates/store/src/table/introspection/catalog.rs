@@ -12,6 +12,7 @@ use futures_util::future::BoxFuture;
 
 use crate::driver::Database;
 use crate::driver::dialect::Dialect;
+use crate::driver::failure::outdated_table;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
 use crate::schema::PENDING_INDEX;
@@ -167,18 +168,22 @@ pub(crate) async fn own_columns(
     }))
 }
 
-/// Like [`own_columns`], for an operator's lookup: a table that is hidden from the account is an error.
-pub(crate) async fn own_columns_unless_hidden(
+/// Returns whether one of consign's own tables exists, for an operator's lookup. Fails if the table is hidden from the
+/// account, or lacks `column`.
+pub(crate) async fn has_own_table(
     session: &mut Session<'_>,
     table: &'static str,
-    columns: &[&'static str],
-) -> Result<Option<std::collections::BTreeSet<String>>, UnitError> {
-    let found = own_columns(session, table, columns).await?;
-    if found.is_none() {
-        let table = Identifier::table(table).expect("the constant is a valid table name");
-        session.check_not_hidden(&table).await?;
+    column: &'static str,
+) -> Result<bool, UnitError> {
+    match own_columns(session, table, &[column]).await? {
+        Some(present) if present.contains(column) => Ok(true),
+        Some(_) => Err(outdated_table(table).into()),
+        None => {
+            let table = Identifier::table(table).expect("the constant is a valid table name");
+            session.check_not_hidden(&table).await?;
+            Ok(false)
+        }
     }
-    Ok(found)
 }
 
 /// Fails if `table`, which the catalog does not list, may be hidden from the account.

@@ -1,5 +1,7 @@
 //! Event ids that are used twice: in two outboxes, or in one outbox with different content.
 
+use std::time::Duration;
+
 use consign_core::effect::SecondCopy::{Harmful, Harmless};
 use consign_core::effect::key_of;
 use consign_core::event::EventId;
@@ -18,8 +20,8 @@ on_every_database!(
     records_follow_an_outbox_that_is_renamed_or_spelled_differently,
 );
 
-// PostgreSQL never had the old layout.
-on!(mysql, mariadb, sqlite: records_without_a_digest_guard_their_events_before_and_after_the_migration);
+// PostgreSQL never had the tables of data format 2.
+on!(mysql, mariadb, sqlite: outdated_tables_send_no_call_and_their_records_guard_events_after_the_migration);
 on!(sqlite: an_integer_key_of_sqlite_needs_autoincrement);
 
 const RESULTS: &str =
@@ -149,7 +151,7 @@ async fn records_follow_an_outbox_that_is_renamed_or_spelled_differently(place: 
     }
 }
 
-/// Creates the old effect tables, which are keyed by event id alone and have no digests.
+/// Creates the tables of data format 2, which are keyed by event id alone and have no digests.
 async fn create_outdated_tables(site: &Site) {
     let dialect = if matches!(site, Site::File(_)) { "sqlite" } else { "mysql" };
     for table in ["doubt", "result"] {
@@ -164,49 +166,51 @@ async fn create_outdated_tables(site: &Site) {
     }
 }
 
-async fn records_without_a_digest_guard_their_events_before_and_after_the_migration(place: Place) {
+async fn outdated_tables_send_no_call_and_their_records_guard_events_after_the_migration(place: Place) {
     let site = Site::empty(place).await;
     let one = create(&site, "one", Keep).await;
     let two = create(&site, "two", Keep).await;
     create_outdated_tables(&site).await;
-    for (id, reply) in [("confirmed", done("a")), ("in-doubt", NO_ANSWER)] {
+    let key = derived_key("confirmed");
+    let now = site.ago(Duration::ZERO);
+    let utc = if place == Place::SQLITE { now.as_str() } else { "UTC_TIMESTAMP(6)" };
+    site.run(&format!(
+        "INSERT INTO consign_effect_doubt (event_id, outbox, destination, token, doubtful_since, quiet_since)
+         VALUES ('in-doubt', 'one', 'pay', 'old', {utc}, {utc});
+         INSERT INTO consign_effect_result
+             (event_id, outbox, destination, effect_key, outcome, learnt_by, status, reference, first_left_at, answered_at)
+         VALUES ('confirmed', 'one', 'pay', '{key}', 'confirmed', 'answer', 200, 'a', {utc}, {now})",
+    ))
+    .await;
+
+    for (id, duplicates) in [("confirmed", Harmful), ("in-doubt", RECOGNISED), ("new", Harmless)] {
         write(&site, &one, id, "{}").await;
-        call(&one, RECOGNISED, reply).await;
-        write(&site, &two, id, "{}").await;
-        let waiting = call(&two, Harmful, done("b")).await;
-        assert!(
-            matches!(&waiting.outcome, Outcome::Doubtful { reason, again: Some(_) } if reason.contains("consign migrate")),
-            "{waiting:?}"
-        );
+        let waiting = call(&one, duplicates, done("b")).await;
+        let is_refused = matches!(&waiting.outcome, Outcome::Refused { reason, .. } if reason.contains("run `consign migrate`"));
+        assert!(is_refused && waiting.key.is_none(), "{waiting:?}");
     }
+    assert!(one.reject_outdated_call_tables().await.is_err());
+    assert!(one.effects(&[EventId::stored("confirmed")]).await.is_err());
 
-    for is_migrated in [false, true] {
-        if is_migrated {
-            assert_eq!((migrate(&site).await.len(), migrate(&site).await.len()), (2, 0));
-        }
-        let (one, deleting) = (open(&site, "one", Keep).await, open(&site, "one", Delete).await);
-        assert_eq!(one.effect_tables_are_current().await, Ok(is_migrated));
-        write(&site, &one, "in-doubt", "{}").await;
-        assert!(call(&one, Harmful, done("b")).await.is_dead("may have been done"));
-        write(&site, &one, "in-doubt", "{}").await;
-        assert_eq!(call(&one, RECOGNISED, NO_ANSWER).await.key, Some(derived_key("in-doubt")));
-        write(&site, &one, "confirmed", "{}").await;
-        site.run(&format!("UPDATE one SET created_at = {}", site.ago(super::HOUR))).await;
-        assert!(call(&one, Harmful, done("b")).await.is_replayed());
-        write(&site, &one, "confirmed", "{}").await;
-        assert!(call(&deleting, Harmful, done("b")).await.is_dead("an earlier row"), "its row was deleted");
-        write(&site, &one, "confirmed", "{}").await;
-        site.run(&format!("UPDATE one SET created_at = {}", site.at(60_000))).await;
-        assert!(
-            call(&one, Harmful, done("b")).await.is_dead("an earlier row"),
-            "the row is newer than the record"
-        );
-    }
+    assert_eq!((migrate(&site).await.len(), migrate(&site).await.len()), (2, 0));
+    assert_eq!(one.reject_outdated_call_tables().await, Ok(()));
+    let deleting = open(&site, "one", Delete).await;
+    write(&site, &one, "in-doubt", "{}").await;
+    assert!(call(&one, Harmful, done("b")).await.is_dead("may have been done"));
+    write(&site, &one, "in-doubt", "{}").await;
+    assert_eq!(call(&one, RECOGNISED, NO_ANSWER).await.key, Some(derived_key("in-doubt")));
+    write(&site, &one, "confirmed", "{}").await;
+    site.run(&format!("UPDATE one SET created_at = {}", site.ago(super::HOUR))).await;
+    assert!(call(&one, Harmful, done("b")).await.is_replayed());
+    write(&site, &one, "confirmed", "{}").await;
+    assert!(call(&deleting, Harmful, done("b")).await.is_dead("an earlier row"), "its row was deleted");
+    write(&site, &one, "confirmed", "{}").await;
+    site.run(&format!("UPDATE one SET created_at = {}", site.at(60_000))).await;
+    assert!(
+        call(&one, Harmful, done("b")).await.is_dead("an earlier row"),
+        "the row is newer than the record"
+    );
 
-    if place == Place::SQLITE {
-        // Insert the record as an older relay would.
-        site.run("INSERT INTO consign_effect_doubt (event_id, outbox, destination) VALUES ('e', 'one', '') ON CONFLICT (event_id) DO NOTHING").await;
-    }
     two.look_again();
     write(&site, &two, "in-doubt", "{}").await;
     assert!(call(&two, Harmful, done("b")).await.has_new_key("in-doubt"));

@@ -128,7 +128,7 @@ async fn a_message_is_found_by_its_key_and_its_content(place: Place) {
     assert_eq!((found.dated, found.applied_at.as_deref()), (true, Some("2026-01-01 00:00:00.000000")));
     assert!(found.conflict.is_none() && found.parked.is_none() && found.dead.is_none(), "{found:?}");
     let found = inbox.trace(CONSUMER, &conflicting, Some(&other)).await.unwrap();
-    assert_eq!(found.conflict.expect("the record is stored").id, Some(1));
+    assert_eq!(found.conflict.expect("the record is stored").id, 1);
     let found = inbox.trace(CONSUMER, &parked, None).await.unwrap();
     let waits = found.parked.expect("the message is parked");
     assert_eq!((waits.detail.as_str(), waits.attempts), ("no such account", 3));

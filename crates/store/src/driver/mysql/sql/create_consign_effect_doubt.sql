@@ -1,7 +1,7 @@
 -- Purpose: in-doubt HTTP calls. A row is committed before the request is sent, and deleted when its result is recorded.
 -- Why: if `doubtful_since` is NULL, the call is not in doubt: it was rejected, or an operator assigned a new key. The columns
 --   from `outcome` on store a late response. Timestamps are UTC, which has no ambiguous hours. `digest` identifies the
---   request's content, and is NULL in rows from earlier releases.
+--   request's content, and is NULL in rows from data format 2.
 CREATE TABLE IF NOT EXISTS `consign_effect_doubt` (
     `event_id` VARCHAR(255) NOT NULL,
     `outbox` VARCHAR(160) NOT NULL,

@@ -1,7 +1,7 @@
 -- Purpose: the result of each HTTP call, written in the transaction that finishes its event.
 -- Why: `first_left_at` is UTC, because the idempotency key's lifetime counts from it; `answered_at` uses the outbox's time
 --   zone. `doubled` is true from when the provider returns a second reference until an operator resolves it. `digest`
---   identifies the request's content, and is NULL in rows from earlier releases.
+--   identifies the request's content, and is NULL in rows from data format 2.
 CREATE TABLE IF NOT EXISTS "consign_effect_result" (
     "event_id" VARCHAR(255) NOT NULL,
     "outbox" VARCHAR(160) NOT NULL,
