@@ -25,7 +25,7 @@ on_every_server!(
     a_leader_that_was_idle_skips_a_locked_row_until_it_is_free,
     a_leader_claims_alongside_a_relay_that_ignores_the_leader_lease,
     every_spelling_of_a_table_has_the_same_lease,
-    a_lease_under_the_configs_spelling_is_respected_and_kept,
+    a_leader_of_format_9_hands_over_whatever_its_second_lease_row_says,
     the_order_index_gives_due_rows_of_any_size_by_sequence_without_a_write,
     later_rows_wait_for_a_locked_row,
     later_rows_wait_for_a_claim_of_another_relay,
@@ -247,26 +247,29 @@ async fn every_spelling_of_a_table_has_the_same_lease(place: Place) {
     assert_eq!(names(&take(&owner, 9).await), "");
 }
 
-/// Earlier releases only use the lease row named exactly as their config spells the table.
-async fn a_lease_under_the_configs_spelling_is_respected_and_kept(place: Place) {
-    let site = site(place, "a").await;
-    let (owner, name) = qualified(&site).await;
-    let live = format!(
-        "SELECT relay FROM consign_partition WHERE outbox = '{name}' AND lease_until > CURRENT_TIMESTAMP(6)"
-    );
-    site.run(&format!(
-        "INSERT INTO consign_partition VALUES ('{name}', 0, 0, 'old', 't', CURRENT_TIMESTAMP(6) + INTERVAL '1' HOUR)"
-    ))
-    .await;
-    assert_eq!(names(&take(&owner, 9).await), "");
+/// A leader of data format 9 writes its lease under the server's name for the table, and then under its config's.
+async fn a_leader_of_format_9_hands_over_whatever_its_second_lease_row_says(place: Place) {
+    const LIVE: &str = "SELECT CONCAT_WS('|', outbox, relay) FROM consign_partition
+                        WHERE lease_until > CURRENT_TIMESTAMP(6) ORDER BY relay";
+    for (ending, has_crashed) in [("token = NULL, relay = NULL", false), ("token = token", true)] {
+        let site = site(place, "a").await;
+        let (owner, name) = qualified(&site).await;
+        for outbox in ["outbox_event", &name] {
+            let lease = "'old', 't', CURRENT_TIMESTAMP(6) + INTERVAL '1' HOUR";
+            site.run(&format!("INSERT INTO consign_partition VALUES ('{outbox}', 0, 0, {lease})")).await;
+        }
+        assert_eq!(names(&take(&owner, 9).await), "");
 
-    site.run("UPDATE consign_partition SET lease_until = CURRENT_TIMESTAMP(6)").await;
-    let held = all_sent(take(&owner, 9).await);
+        site.run(&format!(
+            "UPDATE consign_partition SET lease_until = CURRENT_TIMESTAMP(6), {ending} WHERE outbox = 'outbox_event'"
+        ))
+        .await;
+        let claims = take(&owner, 9).await;
 
-    assert_eq!(site.lines(&live).await, ["bob"]);
-    assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
-    owner.release().await.unwrap();
-    assert!(site.lines(&live).await.is_empty());
+        assert_eq!(names(&claims), if has_crashed { "a*" } else { "a" });
+        assert_eq!(site.lines(LIVE).await, ["outbox_event|bob".to_owned(), format!("{name}|old")]);
+        assert_eq!(owner.settle(&all_sent(claims)).await.unwrap(), [Applied]);
+    }
 }
 
 /// Creates an outbox with the order index. One statement inserts an event for each letter of `ids`.

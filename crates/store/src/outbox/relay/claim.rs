@@ -259,7 +259,7 @@ impl MarkSending<'_> {
 
         if let Some(lease) = leader_lease {
             if let (Some(text), None) = (claim_mark_without_leader, self.leader_token) {
-                let changed = lease.with_names(update(text)).execute(session).await?;
+                let changed = update(text).set("outbox", &lease.outbox).execute(session).await?;
                 if changed > 0 {
                     return Ok(changed);
                 }

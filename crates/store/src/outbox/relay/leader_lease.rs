@@ -3,17 +3,16 @@
 //! when to take it, and claims and settles check it.
 //!
 //! The row is keyed by the server's name for the table, so `outbox_event` and `shop.outbox_event` share one lease.
-//! Earlier releases key it by the name in their config. If the two names differ, the leader also copies its lease
-//! to that row, and respects a lease that it finds there.
+//! A leader of data formats 3 to 9 also writes a copy under the name in its config. That copy is ignored here.
 
 use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
-use crate::driver::session::{Query, Session, query};
+use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::relay::settling::micros;
-use crate::sql::{OWNER_CHANGE, OWNER_COPY, OWNER_INSERT, OWNER_SELECT};
+use crate::sql::{OWNER_CHANGE, OWNER_INSERT, OWNER_SELECT};
 use crate::statement::rendered::Sql;
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
@@ -23,8 +22,6 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 pub(in crate::outbox) struct LeaderLease {
     /// The table's name as the server spells it.
     pub(in crate::outbox) outbox: String,
-    /// The table's name as the config spells it.
-    configured_name: String,
     select: Sql,
 }
 
@@ -53,27 +50,15 @@ impl LeaderLease {
             return Ok(None);
         }
         let outbox = catalog::server_name(session, mapping.table()).await?.to_string();
-        Ok(Some(Self {
-            outbox,
-            configured_name: mapping.table().to_string(),
-            select: session.own(OWNER_SELECT),
-        }))
+        Ok(Some(Self { outbox, select: session.own(OWNER_SELECT) }))
     }
 
-    /// Sets the two names under which a statement finds the lease.
-    pub(super) fn with_names(&self, statement: Query) -> Query {
-        statement.set("outbox", &self.outbox).set("spelled", &self.configured_name)
-    }
-
-    /// Reads the current lease. The row under the configured name counts only if it alone is live.
+    /// Reads the current lease.
     pub(in crate::outbox) async fn lease(&self, session: &mut Session<'_>) -> Result<LeaseRow, UnitError> {
-        let mut own = LeaseRow::default();
-        let mut copy = LeaseRow::default();
-        for row in self.with_names(query(&self.select)).fetch_all(session).await? {
-            let lease = if row.get::<String>("outbox")? == self.outbox { &mut own } else { &mut copy };
-            *lease = LeaseRow { relay: row.get("relay")?, token: row.get("token")?, live: row.get("live")? };
-        }
-        Ok(if copy.live && !own.live { copy } else { own })
+        let Some(row) = query(&self.select).set("outbox", &self.outbox).fetch_optional(session).await? else {
+            return Ok(LeaseRow::default());
+        };
+        Ok(LeaseRow { relay: row.get("relay")?, token: row.get("token")?, live: row.get("live")? })
     }
 
     /// Fails if a leader with a token other than `leader_token` holds the lease.
@@ -109,7 +94,7 @@ impl LeaderLease {
         length: Duration,
     ) -> Result<bool, UnitError> {
         if expected.token.is_none() {
-            insert(session, &self.outbox).await?;
+            query(&session.own(OWNER_INSERT)).set("outbox", &self.outbox).execute(session).await?;
         }
 
         let (relay, token) = to.unzip();
@@ -118,27 +103,7 @@ impl LeaderLease {
             .set("lease", micros(length))
             .set("relay", relay)
             .set("token", token.map(hex));
-        let changed = update
-            .set("known_token", &expected.token)
-            .set("known_live", expected.live)
-            .execute(session)
-            .await?
-            == 1;
-
-        if changed && self.configured_name != self.outbox {
-            insert(session, &self.configured_name).await?;
-            query(&session.own(OWNER_COPY))
-                .set("outbox", &self.outbox)
-                .set("spelled", &self.configured_name)
-                .execute(session)
-                .await?;
-        }
-        Ok(changed)
+        let update = update.set("known_token", &expected.token).set("known_live", expected.live);
+        Ok(update.execute(session).await? == 1)
     }
-}
-
-/// Creates the lease row for `outbox` unless it exists.
-async fn insert(session: &mut Session<'_>, outbox: &str) -> Result<(), UnitError> {
-    query(&session.own(OWNER_INSERT)).set("outbox", outbox).execute(session).await?;
-    Ok(())
 }

@@ -17,6 +17,6 @@ SET "status" = 'SENDING',
 WHERE "event_id" IN (:ids)
     AND @recheck("status" = 'NEW') -- ? !unclaimed
 -- ? unclaimed: AND @is_unchanged
--- ? without_leader: AND NOT EXISTS (SELECT 1 FROM "consign_partition" AS leader WHERE leader."outbox" IN (:outbox, :spelled)
+-- ? without_leader: AND NOT EXISTS (SELECT 1 FROM "consign_partition" AS leader WHERE leader."outbox" = :outbox
 -- ? without_leader:     AND leader."partition_count" = 0 AND leader."partition_number" = 0 AND leader."lease_until" > @now)
 ;
