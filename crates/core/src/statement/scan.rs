@@ -4,13 +4,15 @@
 //! differently is rejected, because a wrong guess moves a parameter into or out of a string. Only
 //! [`Syntax::Postgres`] follows the rules of one database.
 //!
+//! [`lenient_pieces`] rejects nothing. It is for text that a known database accepts, such as the body of a trigger.
+//!
 //! In all functions, `rest` is the text that is not read yet, and `first` is its first character.
 
 use super::{InvalidStatement, Syntax};
 
 /// A token. The tokens of a statement cover its whole text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SqlPiece<'a> {
+pub enum SqlPiece<'a> {
     /// White space or a comment.
     Space(&'a str),
     /// A keyword, a name or a number. PostgreSQL's names may have double quotes.
@@ -19,20 +21,66 @@ pub(super) enum SqlPiece<'a> {
     Quoted(&'a str),
     /// A parameter; the name without its colon.
     Parameter(&'a str),
+    /// The end of a statement.
     Semicolon,
     /// Anything else: operators, parentheses.
     Other(&'a str),
 }
 
-impl SqlPiece<'_> {
-    /// Returns the token's length in the statement, in bytes.
-    const fn length(self) -> usize {
+impl<'a> SqlPiece<'a> {
+    /// Returns the token's text. That of a parameter lacks the colon.
+    pub const fn text(self) -> &'a str {
         match self {
-            Self::Space(text) | Self::Word(text) | Self::Quoted(text) | Self::Other(text) => text.len(),
-            Self::Parameter(name) => name.len() + 1,
-            Self::Semicolon => 1,
+            Self::Space(text)
+            | Self::Word(text)
+            | Self::Quoted(text)
+            | Self::Parameter(text)
+            | Self::Other(text) => text,
+            Self::Semicolon => ";",
         }
     }
+
+    /// Returns a keyword, or a name without its quotes. Returns `None` for any other token, including a string.
+    pub fn name(self) -> Option<&'a str> {
+        match self {
+            Self::Word(text) | Self::Quoted(text) if text.starts_with(['"', '`']) => {
+                Some(text.trim_matches(['"', '`']))
+            }
+            Self::Word(text) => Some(text),
+            Self::Space(_) | Self::Quoted(_) | Self::Parameter(_) | Self::Semicolon | Self::Other(_) => None,
+        }
+    }
+
+    /// Returns the token's length in the statement, in bytes.
+    const fn length(self) -> usize {
+        self.text().len() + if matches!(self, Self::Parameter(_)) { 1 } else { 0 }
+    }
+}
+
+/// The database whose rules decide where [`lenient_pieces`] meets text that databases read differently.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lexicon {
+    /// A backslash escapes nothing here, because MySQL's catalog prints a string as `_utf8mb4\'text\'`.
+    MySql,
+    /// Comments nest.
+    Postgres,
+    /// `--` always begins a comment.
+    Sqlite,
+}
+
+/// Splits any text into tokens, none of which is a parameter. An unclosed string or comment lasts until the end.
+pub fn lenient_pieces(sql: &str, lexicon: Lexicon) -> impl Iterator<Item = SqlPiece<'_>> {
+    let mut rest = sql;
+    std::iter::from_fn(move || {
+        let piece = next_lenient(lexicon, rest, rest.chars().next()?);
+        rest = &rest[piece.length()..];
+        Some(piece)
+    })
+}
+
+/// Like [`lenient_pieces`], without white space and comments.
+pub fn code_pieces(sql: &str, lexicon: Lexicon) -> impl Iterator<Item = SqlPiece<'_>> {
+    lenient_pieces(sql, lexicon).filter(|piece| !matches!(piece, SqlPiece::Space(_)))
 }
 
 pub(super) fn pieces(sql: &str, syntax: Syntax) -> Result<Vec<SqlPiece<'_>>, InvalidStatement> {
@@ -52,20 +100,18 @@ pub(super) fn pieces(sql: &str, syntax: Syntax) -> Result<Vec<SqlPiece<'_>>, Inv
 /// This never fails. A character that a declared statement must not contain, such as the `?` that has replaced a
 /// parameter, becomes a token of its own.
 pub fn sql_tokens(sql: &str, syntax: Syntax) -> Vec<&str> {
+    let lexicon = if syntax == Syntax::Postgres { Lexicon::Postgres } else { Lexicon::MySql };
     let mut tokens: Vec<&str> = Vec::new();
     let mut end = 0;
     let mut follows_name = false;
-    while let Some(first) = sql[end..].chars().next() {
-        let rest = &sql[end..];
-        let piece =
-            next_piece(syntax, rest, first).unwrap_or_else(|_| SqlPiece::Other(&rest[..first.len_utf8()]));
+    for piece in lenient_pieces(sql, lexicon) {
         let start = end;
         end += piece.length();
         let is_name = matches!(piece, SqlPiece::Word(_) | SqlPiece::Quoted(_) | SqlPiece::Other("."));
         if !matches!(piece, SqlPiece::Space(_)) {
             // Extend the previous token if a dot joins the two, with no space between them.
             let qualifier =
-                tokens.pop_if(|last| follows_name && is_name && (first == '.' || last.ends_with('.')));
+                tokens.pop_if(|last| follows_name && is_name && (piece.text() == "." || last.ends_with('.')));
             tokens.push(&sql[start - qualifier.map_or(0, str::len)..end]);
         }
         follows_name = is_name;
@@ -77,6 +123,34 @@ fn next_piece(syntax: Syntax, rest: &str, first: char) -> Result<SqlPiece<'_>, I
     match syntax {
         Syntax::Common => next_in_common(rest, first),
         Syntax::Postgres => next_in_postgres(rest, first),
+    }
+}
+
+fn next_lenient(lexicon: Lexicon, rest: &str, first: char) -> SqlPiece<'_> {
+    let character = SqlPiece::Other(&rest[..first.len_utf8()]);
+    if first == ':' || first == '`' && lexicon == Lexicon::Postgres {
+        return character;
+    }
+
+    let syntax = if lexicon == Lexicon::Postgres { Syntax::Postgres } else { Syntax::Common };
+    let error = match next_piece(syntax, rest, first) {
+        Ok(piece) => return piece,
+        Err(error) => error,
+    };
+    let up_to = |end: Option<usize>| &rest[..end.unwrap_or(rest.len())];
+    match (first, lexicon) {
+        ('#', Lexicon::MySql) | ('-', Lexicon::Sqlite) => SqlPiece::Space(up_to(rest.find('\n'))),
+        // MySQL executes the content of such a comment, so only its start and its version number are skipped.
+        ('/', Lexicon::MySql) if is_executable_comment(rest) => {
+            let content = rest.trim_start_matches(['/', '*', 'M']).trim_start_matches('!');
+            let code = content.trim_start_matches(|next: char| next.is_ascii_digit());
+            SqlPiece::Space(&rest[..rest.len() - code.len()])
+        }
+        ('/', Lexicon::Postgres) => SqlPiece::Space(up_to(nested_comment_length(rest))),
+        ('/', _) => SqlPiece::Space(up_to(rest[2..].find("*/").map(|at| at + 4))),
+        ('\'' | '"' | '`', _) => SqlPiece::Quoted(up_to(quoted_length(rest, first, Backslash::Literal))),
+        _ if matches!(error, InvalidStatement::Unclosed { .. }) => SqlPiece::Quoted(rest),
+        _ => character,
     }
 }
 
@@ -208,11 +282,57 @@ fn block_comment(rest: &str) -> Result<&str, InvalidStatement> {
     // Skip the opening `/*`, so that `/*/` does not count as closed.
     let end = rest[2..].find("*/").ok_or(InvalidStatement::Unclosed { what: "comment" })? + 4;
     let comment = &rest[..end];
-    if comment.starts_with("/*!") || comment.starts_with("/*M!") {
+    if is_executable_comment(comment) {
         return ambiguous("/*! … */ is executed by MySQL and a comment elsewhere: write the SQL without it");
     }
     if comment[2..].contains("/*") {
         return ambiguous("databases disagree on where a nested comment ends: remove the inner comment");
     }
     Ok(comment)
+}
+
+fn is_executable_comment(rest: &str) -> bool {
+    rest.starts_with("/*!") || rest.starts_with("/*M!")
+}
+
+/// Returns the length of the comment at the start of `rest`, in which comments nest; `None` if it is not closed.
+fn nested_comment_length(rest: &str) -> Option<usize> {
+    let mut depth = 1;
+    let mut at = 2;
+    while depth > 0 {
+        match rest.as_bytes().get(at..at + 2)? {
+            b"/*" => depth += 1,
+            b"*/" => depth -= 1,
+            _ => {
+                at += 1;
+                continue;
+            }
+        }
+        at += 2;
+    }
+    Some(at)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Lexicon::{MySql, Postgres, Sqlite};
+    use super::*;
+
+    #[test]
+    fn the_lenient_mode_follows_the_rules_of_its_database() {
+        for (lexicon, sql, code) in [
+            (MySql, "a /* it's */ b -- it's\nc # it's\nd", "a b c d"),
+            (MySql, "a--1 /*!50003 b */ /*M! c */", "a - - 1 b * / c * /"),
+            (MySql, r"_utf8mb4\'a b\' := @c ?", r"_utf8mb4 \ 'a b\' : = @ c ?"),
+            (Sqlite, "a --it's\nb /*! it's */ c /* /* it's */ d", "a b c d"),
+            (Postgres, "a /* /* it's */ it's */ b # $1 $q$ it's $q$", "a b # $ 1 $q$ it's $q$"),
+            (Postgres, "a E'\\' b", "a E'\\' b"),
+            (Sqlite, "a 'é /* b", "a 'é /* b"),
+            (Sqlite, "a /* é", "a"),
+        ] {
+            let found: Vec<&str> = code_pieces(sql, lexicon).map(SqlPiece::text).collect();
+            assert_eq!(found.join(" "), code, "{sql}");
+            assert_eq!(lenient_pieces(sql, lexicon).map(SqlPiece::text).collect::<String>(), sql);
+        }
+    }
 }

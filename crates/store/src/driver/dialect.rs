@@ -8,6 +8,7 @@ use std::ops::Deref;
 use std::sync::OnceLock;
 
 use consign_core::ports::StoreError;
+use consign_core::statement::scan::Lexicon;
 use consign_core::value::{Value, ValueType};
 use sqlx::error::DatabaseError;
 
@@ -44,6 +45,8 @@ pub(crate) struct Definition {
     // Running statements.
     /// The character that quotes identifiers.
     pub(crate) quote: char,
+    /// The rules for strings and comments in SQL that others have written.
+    pub(crate) lexicon: Lexicon,
     /// The driver's own SQL files.
     pub(super) files: Files,
     /// The SQL macros, such as `@now`, parsed on first use.

@@ -8,6 +8,8 @@
 
 use std::sync::OnceLock;
 
+use consign_core::statement::scan::Lexicon;
+
 use crate::driver::dialect::{Definition, Dialect};
 use crate::inbox::demand::Typing;
 
@@ -36,6 +38,7 @@ pub(super) const DIALECT: Dialect = Dialect(&DEFINITION);
 static DEFINITION: Definition = Definition {
     // Running statements.
     quote: '`',
+    lexicon: Lexicon::MySql,
     files: include!(concat!(env!("OUT_DIR"), "/mysql.rs")),
     macros: OnceLock::new(),
     placeholder: |_| "?".into(),

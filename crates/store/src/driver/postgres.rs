@@ -12,6 +12,8 @@
 
 use std::sync::OnceLock;
 
+use consign_core::statement::scan::Lexicon;
+
 use crate::driver::dialect::{Definition, Dialect};
 use crate::inbox::demand::Typing;
 
@@ -41,6 +43,7 @@ pub(super) const DIALECT: Dialect = Dialect(&DEFINITION);
 static DEFINITION: Definition = Definition {
     // Running statements.
     quote: '"',
+    lexicon: Lexicon::Postgres,
     files: include!(concat!(env!("OUT_DIR"), "/postgres.rs")),
     macros: OnceLock::new(),
     placeholder: |number| format!("${number}"),

@@ -10,6 +10,8 @@
 
 use std::sync::OnceLock;
 
+use consign_core::statement::scan::Lexicon;
+
 use crate::driver::dialect::{Definition, Dialect};
 use crate::inbox::demand::Typing;
 
@@ -32,6 +34,7 @@ pub(super) const DIALECT: Dialect = Dialect(&DEFINITION);
 static DEFINITION: Definition = Definition {
     // Running statements.
     quote: '"',
+    lexicon: Lexicon::Sqlite,
     files: include!(concat!(env!("OUT_DIR"), "/sqlite.rs")),
     macros: OnceLock::new(),
     placeholder: |_| "?".into(),

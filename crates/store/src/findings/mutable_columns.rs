@@ -5,6 +5,7 @@
 //! columns.
 
 use consign_core::finding::Finding;
+use consign_core::statement::scan::{Lexicon, SqlPiece, code_pieces};
 
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
@@ -84,10 +85,14 @@ async fn find_changing_columns<'s>(
     let table = mapping.table();
     let automatic = catalog::automatic_columns(session, table).await?;
     let target = session.alter_target(table).await?;
+    let lexicon = session.dialect().lexicon;
     // The name of each UPDATE trigger, and the columns that it assigns.
     let mut triggers: Vec<(String, Vec<String>)> = Vec::new();
     for row in catalog::introspect_table(session, INTROSPECT_UPDATE_TRIGGERS, table).await? {
-        triggers.push((row.get("name")?, columns_assigned_by(&row.get::<String>("body")?, table.local())));
+        triggers.push((
+            row.get("name")?,
+            columns_assigned_by(&row.get::<String>("body")?, table.local(), lexicon),
+        ));
     }
     // A generated column changes if its expression uses any of these columns.
     let written_by_relays = WRITTEN_BY_RELAYS.iter().filter_map(|column| shape.column(column));
@@ -113,7 +118,8 @@ async fn find_changing_columns<'s>(
         }
         let expression = automatic.generated.iter().find(|(generated, _)| *generated == name);
         let source = |(_, sql): &(String, String)| {
-            tokens(sql).into_iter().find(|word| changing_on_update.contains(word))
+            let names = code_pieces(sql, lexicon).filter_map(SqlPiece::name);
+            names.map(str::to_ascii_lowercase).find(|name| changing_on_update.contains(name))
         };
         if let Some(source) = expression.and_then(source) {
             let fix = format!(
@@ -138,13 +144,17 @@ async fn find_changing_columns<'s>(
 }
 
 /// Returns the columns that a trigger assigns in its own row, by `SET NEW.x =` or by updating `table`.
-fn columns_assigned_by(body: &str, table: &str) -> Vec<String> {
-    let table = tokens(table);
-    let tokens = tokens(body);
+fn columns_assigned_by(body: &str, table: &str, lexicon: Lexicon) -> Vec<String> {
+    let significant = |piece: SqlPiece<'_>| match piece.text() {
+        sign @ (";" | "," | "=" | "(" | ")") => Some(sign.to_owned()),
+        _ => piece.name().map(str::to_ascii_lowercase),
+    };
+    let tokens: Vec<String> = code_pieces(body, lexicon).filter_map(significant).collect();
+
     let mut columns = Vec::new();
     for statement in tokens.split(|token| token == ";") {
         let Some(set) = statement.iter().position(|token| token == "set") else { continue };
-        let own_table = statement[..set].ends_with(&table);
+        let own_table = statement[..set].last().is_some_and(|name| name.eq_ignore_ascii_case(table));
         // Split the SET list at the commas outside parentheses.
         let mut depth = 0;
         let list = statement[set + 1..].split(|token| {
@@ -164,24 +174,10 @@ fn columns_assigned_by(body: &str, table: &str) -> Vec<String> {
     columns
 }
 
-/// Splits SQL into lower-case words and the punctuation that [`columns_assigned_by`] needs. Skips string literals.
-fn tokens(sql: &str) -> Vec<String> {
-    let mut spaced = String::new();
-    for next in sql.split('\'').step_by(2).flat_map(|code| code.chars().chain([' '])) {
-        match next {
-            ';' | ',' | '=' | '(' | ')' => spaced.extend([' ', next, ' ']),
-            _ if next.is_alphanumeric() || next == '_' || next == '$' => {
-                spaced.push(next.to_ascii_lowercase());
-            }
-            _ => spaced.push(' '),
-        }
-    }
-    spaced.split_whitespace().map(str::to_owned).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::driver::DIALECTS;
 
     #[test]
     fn only_assignments_to_the_triggers_own_row_count() {
@@ -193,10 +189,19 @@ mod tests {
             ),
             ("BEGIN UPDATE \"outbox\" SET created_at = 1, b = 2 WHERE id = NEW.id; END", "created_at b"),
             ("BEGIN UPDATE audit SET created_at = NEW.created_at; END", ""),
+            ("BEGIN /* keep the row's time current */ SET NEW.created_at = NOW(6); END", "created_at"),
+            ("BEGIN -- SET NEW.a = 1, as it's old\n SET NEW.b = 1; END", "b"),
             ("SET NEW.created_at = OLD.created_at", ""),
             ("INSERT INTO audit VALUES ('SET NEW.created_at = 1', NEW.created_at = 2)", ""),
         ] {
-            assert_eq!(columns_assigned_by(body, "outbox").join(" "), columns, "{body}");
+            for dialect in DIALECTS {
+                let body = body.replace('`', &dialect.quote.to_string());
+                assert_eq!(
+                    columns_assigned_by(&body, "outbox", dialect.lexicon).join(" "),
+                    columns,
+                    "{body}"
+                );
+            }
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Reads the values that a status column allows, from its ENUM type or its CHECK constraint. The `doctor`
 //! checks of the drivers share this code.
 
+use consign_core::statement::scan::{Lexicon, SqlPiece, code_pieces};
+
 use crate::table::introspection::Column;
 use crate::table::mapping::STATUSES;
 
@@ -16,69 +18,44 @@ pub(crate) fn declared(column: &Column) -> Option<Vec<String>> {
 
 /// Returns the values of `CHECK (column IN (…))` in the text of a constraint or a table, however a database prints it.
 /// Any other condition gives `None`.
-pub(crate) fn checked(definition: &str, column: &str) -> Option<Vec<String>> {
+pub(crate) fn checked(definition: &str, column: &str, lexicon: Lexicon) -> Option<Vec<String>> {
     // MySQL prints a string as _utf8mb4\'text\'.
     let definition = definition.replace("\\'", "'");
-    let lower = definition.to_ascii_lowercase();
-    lower.match_indices("check").find_map(|(at, word)| {
-        let tokens = parenthesized(definition[at + word.len()..].trim_start())?;
-        // The condition must be the column's name and one list. PostgreSQL prints `IN (…)` as `= ANY (…)`.
-        let (name, rest) = tokens.split_first()?;
-        let is_list = rest
-            .iter()
-            .any(|token| matches!(token, ConstraintToken::Word(word) if word == "in" || word == "any"));
-        // These words make the condition more than a plain list. Other words, such as type names, are
-        // ignored.
-        let is_logic =
-            |word: &str| ["and", "or", "not", "all", "is", "like", "between", "case"].contains(&word);
-        let is_plain =
-            !rest.iter().any(|token| matches!(token, ConstraintToken::Word(word) if is_logic(word)));
-        let values = rest.iter().filter_map(|token| match token {
-            ConstraintToken::Value(value) => Some(value.clone()),
-            ConstraintToken::Word(_) => None,
-        });
-        (*name == ConstraintToken::Word(column.to_ascii_lowercase()) && is_list && is_plain)
-            .then(|| values.collect())
-    })
+    let pieces: Vec<SqlPiece<'_>> = code_pieces(&definition, lexicon).collect();
+    let mut constraints = pieces.split(|piece| piece.text().eq_ignore_ascii_case("check")).skip(1);
+    constraints.find_map(|constraint| listed_values(parenthesized(constraint)?, column))
 }
 
-#[derive(PartialEq, Eq)]
-enum ConstraintToken {
-    /// A name or keyword, in lower case.
-    Word(String),
-    /// A string or an integer.
-    Value(String),
+/// Returns the tokens between the opening parenthesis at the start of `pieces` and its closing one.
+fn parenthesized<'p, 's>(pieces: &'p [SqlPiece<'s>]) -> Option<&'p [SqlPiece<'s>]> {
+    let mut depth = 0;
+    let end = pieces.iter().position(|piece| {
+        depth += i32::from(piece.text() == "(") - i32::from(piece.text() == ")");
+        depth == 0
+    })?;
+    pieces.get(1..end)
 }
 
-/// Returns the tokens between the opening parenthesis of `text` and its closing one.
-fn parenthesized(text: &str) -> Option<Vec<ConstraintToken>> {
-    let is_word = |next: char| next.is_alphanumeric() || "_-$".contains(next);
-    let mut rest = text.strip_prefix('(')?;
-    let mut tokens = Vec::new();
-    let mut depth = 1;
-
-    while depth > 0 {
-        let next = rest.chars().next()?;
-        let length = if next == '\'' {
-            let length = rest[1..].find('\'')?;
-            tokens.push(ConstraintToken::Value(rest[1..=length].into()));
-            length + 2
-        } else if is_word(next) {
-            let word = rest.split(|next| !is_word(next)).next()?;
-            let is_number = word.parse::<i64>().is_ok();
-            tokens.push(if is_number {
-                ConstraintToken::Value(word.into())
-            } else {
-                ConstraintToken::Word(word.to_ascii_lowercase())
-            });
-            word.len()
-        } else {
-            depth += i32::from(next == '(') - i32::from(next == ')');
-            next.len_utf8()
-        };
-        rest = &rest[length..];
+/// Returns the strings and integers of a condition that is the column's name and one list.
+fn listed_values(condition: &[SqlPiece<'_>], column: &str) -> Option<Vec<String>> {
+    let names: Vec<String> =
+        condition.iter().filter_map(|piece| piece.name()).map(str::to_ascii_lowercase).collect();
+    let has_any = |words: &[&str]| names.iter().skip(1).any(|name| words.contains(&name.as_str()));
+    // PostgreSQL prints `IN (…)` as `= ANY (…)`. Further words, such as type names, are ignored unless they add logic.
+    let is_list =
+        has_any(&["in", "any"]) && !has_any(&["and", "or", "not", "all", "is", "like", "between", "case"]);
+    if !is_list || !names.first()?.eq_ignore_ascii_case(column) {
+        return None;
     }
-    Some(tokens)
+
+    let values = condition.windows(2).filter_map(|pair| match pair[1] {
+        SqlPiece::Quoted(text) => Some(text.strip_prefix('\'')?.strip_suffix('\'')?.replace("''", "'")),
+        SqlPiece::Word(digits) if digits.parse::<i64>().is_ok() => {
+            Some(if pair[0].text() == "-" { format!("-{digits}") } else { digits.to_owned() })
+        }
+        _ => None,
+    });
+    Some(values.collect())
 }
 
 /// Returns the fix for a numeric status column whose values are not configured.
@@ -90,12 +67,17 @@ pub(crate) fn numeric_status_fix() -> String {
 mod tests {
     use super::*;
 
+    fn checked(definition: &str, column: &str) -> Option<Vec<String>> {
+        super::checked(definition, column, Lexicon::MySql)
+    }
+
     #[test]
     fn a_list_of_values_is_read_as_each_database_prints_it() {
         for definition in [
             "CHECK (((status)::text = ANY ((ARRAY['new'::character varying, '1'::character varying])::text[])))",
             r"CHECK ((`status` in (_utf8mb4\'new\',_utf8mb4\'1\')))",
             "CREATE TABLE checks (n INT CHECK (n > 0), \"Status\" TEXT CHECK(\"Status\" IN ('new', 1)))",
+            "CREATE TABLE t (status TEXT CHECK (status IN ('new', /* the poller's */ 1)))",
         ] {
             assert_eq!(checked(definition, "status"), Some(vec!["new".into(), "1".into()]), "{definition}");
         }

@@ -29,13 +29,18 @@ async fn a_definition_that_reorders_events_is_an_error_until_it_is_removed(place
     let drop = "DROP TRIGGER touch";
     let cases = match place {
         Place::File => vec![(
-            "CREATE TRIGGER touch AFTER UPDATE ON outbox_event BEGIN
+            "CREATE TRIGGER touch AFTER UPDATE ON outbox_event BEGIN /* keep the row's time current */
              UPDATE outbox_event SET created_at = datetime('now') WHERE event_id = NEW.event_id; END",
             drop,
         )],
         Place::Server(_) => vec![
             (
                 "CREATE TRIGGER touch BEFORE UPDATE ON outbox_event FOR EACH ROW SET NEW.created_at = NOW(6)",
+                drop,
+            ),
+            (
+                "CREATE TRIGGER touch BEFORE UPDATE ON outbox_event FOR EACH ROW
+                 BEGIN /* keep the row's time current */ SET NEW.created_at = NOW(6); END",
                 drop,
             ),
             (
@@ -47,6 +52,12 @@ async fn a_definition_that_reorders_events_is_an_error_until_it_is_removed(place
             (
                 "CREATE FUNCTION touch() RETURNS TRIGGER LANGUAGE plpgsql AS 'BEGIN NEW.created_at := now(); RETURN NEW; END';
                  CREATE TRIGGER touch BEFORE UPDATE ON outbox_event FOR EACH ROW EXECUTE FUNCTION touch()",
+                "DROP TRIGGER touch ON outbox_event",
+            ),
+            (
+                "CREATE FUNCTION commented() RETURNS TRIGGER LANGUAGE plpgsql AS $$ BEGIN -- it's simple
+                 /* keep the row's time current */ NEW.created_at := now(); RETURN NEW; END $$;
+                 CREATE TRIGGER touch BEFORE UPDATE ON outbox_event FOR EACH ROW EXECUTE FUNCTION commented()",
                 "DROP TRIGGER touch ON outbox_event",
             ),
             (

@@ -12,6 +12,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use consign_core::statement::scan::{Lexicon, SqlPiece, code_pieces, lenient_pieces};
 use sqlx::encode::{Encode, IsNull};
 use sqlx::error::BoxDynError;
 use sqlx::postgres::{PgArgumentBuffer, PgArguments, PgHasArrayType, PgTypeInfo};
@@ -204,12 +205,8 @@ impl Signature {
 
 /// Returns whether PREPARE accepts this kind of statement. The others, such as CALL, take no types from columns.
 pub(super) fn can_prepare(sql: &str) -> bool {
-    let sql = sql.trim_start_matches(|next: char| next.is_whitespace() || next == '(');
-    let after_comment = |start, end| Some(sql.strip_prefix(start)?.split_once(end)?.1);
-    if let Some(rest) = after_comment("--", "\n").or_else(|| after_comment("/*", "*/")) {
-        return can_prepare(rest);
-    }
-    let word = sql.split(|next: char| !next.is_ascii_alphabetic()).next().unwrap_or_default();
+    let mut words = code_pieces(sql, Lexicon::Postgres).map(SqlPiece::text);
+    let word = words.find(|word| *word != "(").unwrap_or_default();
     ["INSERT", "UPDATE", "DELETE", "MERGE", "SELECT", "WITH"]
         .iter()
         .any(|kind| kind.eq_ignore_ascii_case(word))
@@ -253,75 +250,19 @@ impl Encode<'_, Postgres> for RawText<'_> {
     }
 }
 
-/// Replaces each `?` outside strings, quoted names and comments (section 4.1 of the manual).
+/// Replaces each `?` outside strings, quoted names and comments.
 pub(super) fn replace_placeholders(sql: &str, placeholder: impl Fn(usize) -> String) -> String {
-    let is_name_character = |next: char| next.is_alphanumeric() || next == '_';
     let mut out = String::with_capacity(sql.len());
-    let mut rest = sql;
     let mut count = 0;
-
-    while let Some(next) = rest.chars().next() {
-        let length_through =
-            |from: usize, end: &str| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
-        // Find the length of the next token, which is copied unchanged.
-        let length = match next {
-            '?' => {
-                count += 1;
-                out.push_str(&placeholder(count));
-                rest = &rest[1..];
-                continue;
-            }
-            '\'' | '"' => length_through(1, &rest[..1]),
-            // An escape string, in which a backslash can escape a quote.
-            'e' | 'E' if rest[1..].starts_with('\'') => {
-                let mut at = 2;
-                loop {
-                    match rest.as_bytes().get(at..).unwrap_or_default() {
-                        [b'\\', ..] | [b'\'', b'\'', ..] => at += 2,
-                        [b'\'', ..] | [] => break rest.len().min(at + 1),
-                        _ => at += 1,
-                    }
-                }
-            }
-            '-' if rest.starts_with("--") => length_through(2, "\n"),
-            '/' if rest.starts_with("/*") => block_comment_length(rest),
-            // A dollar-quoted string ends with the same `$tag$` that starts it.
-            '$' => match rest[1..].split_once('$') {
-                Some((tag, _)) if tag.chars().all(is_name_character) => {
-                    length_through(tag.len() + 2, &rest[..tag.len() + 2])
-                }
-                _ => 1,
-            },
-            _ if is_name_character(next) => {
-                rest.find(|next| !is_name_character(next) && next != '$').unwrap_or(rest.len())
-            }
-            _ => next.len_utf8(),
-        };
-
-        out.push_str(&rest[..length]);
-        rest = &rest[length..];
-    }
-    out
-}
-
-/// Returns the length of the block comment that `sql` starts with. Unlike in other databases, block comments nest.
-fn block_comment_length(sql: &str) -> usize {
-    let mut depth = 1;
-    let mut at = 2;
-    while depth > 0 && at < sql.len() {
-        match sql.as_bytes()[at..] {
-            [b'/', b'*', ..] => {
-                depth += 1;
-                at += 2;
-            }
-            [b'*', b'/', ..] => {
-                depth -= 1;
-                at += 2;
-            }
-            _ => at += 1,
+    for piece in lenient_pieces(sql, Lexicon::Postgres) {
+        if piece == SqlPiece::Other("?") {
+            count += 1;
+            out.push_str(&placeholder(count));
+        } else {
+            out.push_str(piece.text());
         }
     }
-    at
+    out
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use consign_core::declared::Statement;
 use consign_core::ports::{EachError, StoreError};
+use consign_core::statement::scan::{Lexicon, SqlPiece, code_pieces};
 use consign_core::value::Value;
 use futures_util::{FutureExt, TryStreamExt};
 use sqlx::{AssertSqlSafe, Either, Executor, SqlSafeStr, SqliteConnection, Statement as _, query};
@@ -158,16 +159,7 @@ async fn run_and_count(
 
 /// Returns whether the first keyword, after any comments, can start a statement that changes rows.
 fn changes_rows(sql: &str) -> bool {
-    let mut rest = sql.trim_start();
-    loop {
-        rest = match (rest.strip_prefix("--"), rest.strip_prefix("/*")) {
-            (Some(comment), _) => comment.split_once('\n').map_or("", |(_, after)| after),
-            (None, Some(comment)) => comment.split_once("*/").map_or("", |(_, after)| after),
-            (None, None) => break,
-        }
-        .trim_start();
-    }
-    let word = rest.split(|next: char| !next.is_ascii_alphabetic()).next().unwrap_or_default();
+    let word = code_pieces(sql, Lexicon::Sqlite).next().map_or("", SqlPiece::text);
     ["INSERT", "UPDATE", "DELETE", "REPLACE", "WITH"].iter().any(|known| word.eq_ignore_ascii_case(known))
 }
 

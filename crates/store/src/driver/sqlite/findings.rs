@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
+use consign_core::statement::scan::{Lexicon, code_pieces};
 use futures_util::FutureExt;
 use sqlx::{AssertSqlSafe, Row, SqliteConnection, query, raw_sql};
 
@@ -166,10 +167,8 @@ async fn has_autoincrement(
     const DEFINITION: &str = "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ? COLLATE NOCASE";
     let row = query(DEFINITION).bind(table.local()).persistent(false).fetch_one(connection).await?;
     let definition: String = row.try_get(0)?;
-    let code = definition.lines().map(|line| line.split_once("--").map_or(line, |(code, _)| code));
-    let mut words =
-        code.flat_map(|line| line.split(|character: char| !character.is_alphanumeric() && character != '_'));
-    Ok(words.any(|word| word.eq_ignore_ascii_case("AUTOINCREMENT")))
+    Ok(code_pieces(&definition, Lexicon::Sqlite)
+        .any(|piece| piece.text().eq_ignore_ascii_case("AUTOINCREMENT")))
 }
 
 pub(crate) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[Index]) -> Vec<Finding> {

@@ -196,7 +196,7 @@ impl Database {
             Err(StoreError::Schema(_)) => Ok(Vec::new()),
             definitions => Ok(definitions?
                 .iter()
-                .find_map(|it| status_column::checked(it, &column.name))
+                .find_map(|it| status_column::checked(it, &column.name, self.dialect().lexicon))
                 .unwrap_or_default()),
         }
     }

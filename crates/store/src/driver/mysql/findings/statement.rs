@@ -2,6 +2,9 @@
 //! table's engine has transactions. MySQL itself reveals a statement's tables only to accounts with global
 //! privileges.
 
+use consign_core::declared::Syntax;
+use consign_core::statement::scan::sql_tokens;
+
 use crate::table::mapping::Identifier;
 
 const VERBS: [&str; 4] = ["INSERT", "REPLACE", "UPDATE", "DELETE"];
@@ -10,14 +13,8 @@ const MODIFIERS: [&str; 7] = ["LOW_PRIORITY", "HIGH_PRIORITY", "DELAYED", "QUICK
 
 /// Returns the first table of an INSERT, REPLACE, UPDATE or DELETE.
 pub(super) fn written_table(sql: &str) -> Option<Identifier> {
-    let sql = sql.trim_start();
-    let after_comment = |start, end| Some(sql.strip_prefix(start)?.split_once(end)?.1);
-    if let Some(rest) = after_comment("--", "\n").or(after_comment("#", "\n")).or(after_comment("/*", "*/")) {
-        return written_table(rest);
-    }
     let is_one_of = |word: &str, known: &[&str]| known.iter().any(|known| known.eq_ignore_ascii_case(word));
-    let mut words =
-        sql.split(|next: char| next.is_whitespace() || "(,".contains(next)).filter(|word| !word.is_empty());
+    let mut words = sql_tokens(sql, Syntax::Common).into_iter().filter(|token| *token != "(");
     words.next().filter(|verb| is_one_of(verb, &VERBS))?;
     Identifier::table(words.find(|word| !is_one_of(word, &MODIFIERS))?).ok()
 }
