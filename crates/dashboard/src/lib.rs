@@ -7,7 +7,7 @@
 //!   `availability` decides whether a database is up, and `pauses` exports operators' pauses. `process` follows
 //!   the relays that start and stop.
 //! - HTTP: `server` accepts requests, `access` authenticates them, `pages` renders HTML, and `otlp` exports
-//!   telemetry.
+//!   telemetry. [`client`] sends its requests, and those of `consign health`.
 //! - Background work: `schedule` runs reconciliation, `verification` checks new events, and
 //!   `bulk` requeues dead letters in steps.
 //!
@@ -42,6 +42,7 @@ mod access;
 mod availability;
 mod board;
 mod bulk;
+pub mod client;
 pub mod external;
 pub mod health;
 mod history;

@@ -1,15 +1,17 @@
 //! `consign bench operations`: measures dashboard pages, metrics, reconcile and continuous verification on a large
 //! table. Each command runs in its own process.
 
+use std::net::SocketAddr;
 use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use consign_config::Config;
+use consign_dashboard::client;
 use serde_json::Value;
 use tempfile::TempDir;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpListener;
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
@@ -68,12 +70,12 @@ struct Bench<'c> {
     database: Database,
     queue: Queue,
     /// HTTP address of the process under test.
-    address: String,
+    address: SocketAddr,
     report: Report,
 }
 
 pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
-    let address = TcpListener::bind("127.0.0.1:0").await?.local_addr()?.to_string();
+    let address = TcpListener::bind("127.0.0.1:0").await?.local_addr()?;
     let mut bench = Bench {
         config,
         queue: Queue::of(config, NAME, "bench operations", &["RabbitMQ"])?,
@@ -249,12 +251,8 @@ impl Bench<'_> {
     }
 
     async fn get(&self, path: &str) -> anyhow::Result<String> {
-        let mut stream = TcpStream::connect(&self.address).await?;
-        let mut answer = String::new();
-        stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).await?;
-        stream.read_to_string(&mut answer).await?;
-        let status = answer.split(' ').nth(1).unwrap_or_default();
-        ensure!(["200", "303"].contains(&status), "GET {path} returned status {status}");
+        let (status, answer) = client::get(self.address, path).await?;
+        ensure!(status == 200 || status == 303, "GET {path} returned status {status}");
         Ok(answer)
     }
 

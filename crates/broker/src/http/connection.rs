@@ -37,7 +37,7 @@ use super::{Options, Url};
 /// Maximum idle time of a pooled connection. Node.js and Apache close idle connections after five seconds.
 const IDLE_MAX: Duration = Duration::from_secs(4);
 /// Maximum size of a response's status line and headers.
-pub(super) const HEAD_BYTES_MAX: usize = 64 << 10;
+const HEAD_BYTES_MAX: usize = 64 << 10;
 const HEADERS_MAX: usize = 1000;
 /// How long to wait for a pooled connection to finish its previous request.
 const READY_WITHIN: Duration = Duration::from_millis(100);
@@ -227,20 +227,20 @@ impl Host {
 
     async fn start(
         &self,
-        mut stream: TcpStream,
+        stream: TcpStream,
         proxy: Option<&Proxy>,
         route: &str,
     ) -> Result<HttpConnection, ExchangeFailure> {
         let peer = stream.peer_addr().map_err(unsent_failure)?;
+        let host = self.url.address().0;
         // With TLS, a proxy only provides a tunnel. Without TLS, it reads and forwards each request.
-        let (stream, forward): (Box<dyn HttpStream>, _) = match &self.tls {
-            Some(tls) => {
-                if let Some(proxy) = proxy {
-                    proxy.tunnel(&mut stream, &self.url).await.map_err(unsent_failure)?;
-                }
-                (Box::new(tls.secure(self.url.address().0, stream).await.map_err(unsent_failure)?), None)
+        let (stream, forward): (Box<dyn HttpStream>, _) = match (&self.tls, proxy) {
+            (Some(tls), Some(proxy)) => {
+                let tunnel = proxy.tunnel(stream, &self.url).await.map_err(unsent_failure)?;
+                (Box::new(tls.secure(host, tunnel).await.map_err(unsent_failure)?), None)
             }
-            None => (Box::new(stream), proxy.map(|proxy| (proxy.clone(), self.url.clone()))),
+            (Some(tls), None) => (Box::new(tls.secure(host, stream).await.map_err(unsent_failure)?), None),
+            (None, _) => (Box::new(stream), proxy.map(|proxy| (proxy.clone(), self.url.clone()))),
         };
         HttpConnection::start_on_stream(stream, peer, route.to_owned(), forward).await.map_err(unsent_failure)
     }
@@ -291,6 +291,17 @@ impl Host {
     }
 }
 
+pub(super) fn http_settings() -> Builder {
+    let mut builder = Builder::new();
+    builder
+        .max_buf_size(HEAD_BYTES_MAX)
+        .max_headers(HEADERS_MAX)
+        // RFC 9112, section 5.2 requires clients to accept folded headers.
+        .allow_obsolete_multiline_headers_in_responses(true)
+        .title_case_headers(true);
+    builder
+}
+
 fn unsent_failure(why: impl Display) -> ExchangeFailure {
     ExchangeFailure::Unsent(why.to_string())
 }
@@ -328,14 +339,7 @@ impl HttpConnection {
     ) -> hyper::Result<Self> {
         let gate = Arc::default();
         let gated = TokioIo::new(Gated { stream, gate: Arc::clone(&gate) });
-        let (sender, connection) = Builder::new()
-            .max_buf_size(HEAD_BYTES_MAX)
-            .max_headers(HEADERS_MAX)
-            // RFC 9112, section 5.2 requires clients to accept folded headers.
-            .allow_obsolete_multiline_headers_in_responses(true)
-            .title_case_headers(true)
-            .handshake(gated)
-            .await?;
+        let (sender, connection) = http_settings().handshake(gated).await?;
         let mut driver = JoinSet::new();
         driver.spawn(connection);
         Ok(Self { route, forward, peer, opened: Instant::now(), sender, gate, _driver: driver })

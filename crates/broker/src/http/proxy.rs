@@ -1,16 +1,21 @@
 //! Outbound HTTP proxies: selects one from the environment variables, and opens tunnels through it.
 
 use std::collections::BTreeMap;
-use std::{fmt, io};
+use std::fmt;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use hyper::header::HeaderValue;
+use bytes::Bytes;
+use http_body_util::Empty;
+use hyper::Request;
+use hyper::header::{HOST, HeaderValue, PROXY_AUTHORIZATION};
+use hyper::upgrade::{self, Upgraded};
 use hyper_util::client::proxy::matcher::Matcher;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 
 use super::Url;
-use super::connection::HEAD_BYTES_MAX;
+use super::connection::http_settings;
 
 /// curl's default.
 const DEFAULT_PORT: u16 = 1080;
@@ -87,28 +92,24 @@ impl Proxy {
 
     /// Asks the proxy to connect `stream` to the host of `url` (RFC 9110, section 9.3.6). The provider
     /// receives no byte of a request before this succeeds.
-    pub async fn tunnel(&self, stream: &mut TcpStream, url: &Url) -> io::Result<()> {
+    pub async fn tunnel(&self, stream: TcpStream, url: &Url) -> Result<TokioIo<Upgraded>, String> {
         let target = format!("{}:{}", url.authority.host(), url.address().1);
-        let mut request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n").into_bytes();
-        if let Some(value) = &self.authorization {
-            request.extend([b"Proxy-Authorization: ", value.as_bytes(), b"\r\n"].concat());
+        let request = Request::connect(&target).header(HOST, &target).body(Empty::<Bytes>::new());
+        let mut request = request.map_err(|error| error.to_string())?;
+        request.headers_mut().extend(self.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
+
+        // hyper's errors quote nothing of the answer.
+        let failed = |error| format!("the proxy's answer to CONNECT is missing or not HTTP: {error}");
+        let (mut sender, connection) =
+            http_settings().handshake(TokioIo::new(stream)).await.map_err(failed)?;
+        let mut driver = JoinSet::new();
+        driver.spawn(connection.with_upgrades());
+
+        let response = sender.send_request(request).await.map_err(failed)?;
+        if !response.status().is_success() {
+            return Err(self.refusal(response.status().as_u16()));
         }
-        request.extend(b"\r\n");
-        stream.write_all(&request).await?;
-        // Read single bytes, because whatever follows the head belongs to TLS.
-        let mut head = Vec::new();
-        while !head.ends_with(b"\n\r\n") && !head.ends_with(b"\n\n") && head.len() < HEAD_BYTES_MAX {
-            let closed = |_| io::Error::other("the proxy closed the connection before it answered CONNECT");
-            head.push(stream.read_u8().await.map_err(closed)?);
-        }
-        let is_http = head.starts_with(b"HTTP/1.") && head.len() < HEAD_BYTES_MAX;
-        // The status code follows the nine bytes of "HTTP/1.x ".
-        match head.get(9..12).filter(|_| is_http).and_then(|digits| str::from_utf8(digits).ok()?.parse().ok())
-        {
-            Some(200..300) => Ok(()),
-            Some(status) => Err(io::Error::other(self.refusal(status))),
-            None => Err(io::Error::other("the proxy's answer to CONNECT is not HTTP")),
-        }
+        upgrade::on(response).await.map(TokioIo::new).map_err(failed)
     }
 
     /// Quotes only the status, because the rest of a proxy's answer may repeat the credentials.

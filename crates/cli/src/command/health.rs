@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use consign_config::ConfigArguments;
+use consign_dashboard::client::get;
 use consign_operations::output::{self, Exit};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// Timeout for each probe. The process responds from memory, so a short timeout is enough.
@@ -36,10 +35,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     for path in ["/healthz", "/readyz"] {
         let request = timeout(TIMEOUT, get(address, path));
         let answer = request.await.context("the request timed out").and_then(|answer| answer);
-        let answer = answer.with_context(|| format!("no response from {address}{path}"))?;
-        let (head, text) = answer.split_once("\r\n\r\n").unwrap_or_default();
-        output::print(text)?;
-        if head.split(' ').nth(1) != Some("200") {
+        let (status, text) = answer.with_context(|| format!("no response from {address}{path}"))?;
+        output::print(&text)?;
+        if status != 200 {
             exit = Exit::Failed;
         }
     }
@@ -54,13 +52,4 @@ fn connect_address(listen: SocketAddr) -> SocketAddr {
         ip => ip,
     };
     SocketAddr::new(ip, listen.port())
-}
-
-async fn get(address: SocketAddr, path: &str) -> anyhow::Result<String> {
-    const ANSWER_BYTES_MAX: u64 = 1 << 20;
-    let mut stream = TcpStream::connect(address).await?;
-    stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n").as_bytes()).await?;
-    let mut answer = String::new();
-    stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer).await?;
-    Ok(answer)
 }

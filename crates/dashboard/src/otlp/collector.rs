@@ -10,17 +10,14 @@ use consign_socket::addresses::{Failed, NEXT_ADDRESS_AFTER, connect_with, resolv
 use consign_socket::{Tls, TlsOptions};
 use http_body_util::Full;
 use hyper::body::Bytes;
-use hyper::client::conn::http1::handshake;
 use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::{Request, Response};
-use hyper_util::rt::TokioIo;
 use opentelemetry_http::{HttpClient, HttpError};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use super::variables::{ExportTarget, Signal, Variables};
-use crate::lock;
+use crate::{client, lock};
 
 /// The default of OpenTelemetry's own exporters.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -103,11 +100,7 @@ async fn send(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     request: Request<Full<Bytes>>,
 ) -> anyhow::Result<()> {
-    let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
-    // Dropping the set aborts the task and closes the connection, also after a timeout.
-    let mut driver = JoinSet::new();
-    driver.spawn(connection);
-    let status = sender.send_request(request).await?.status();
+    let status = client::send(stream, request).await?.0.status();
     ensure!(status.is_success(), "it answered {status}");
     Ok(())
 }

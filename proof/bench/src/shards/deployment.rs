@@ -7,12 +7,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use consign_config::{ConnectionUrl, Database};
+use consign_dashboard::client;
 use consign_operations::output::Progress;
 use serde_json::Value;
 use sqlx::{AssertSqlSafe, Connection, PgConnection};
 use tempfile::TempDir;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::process::Command;
 use tokio::time::{sleep, timeout};
 
@@ -180,7 +179,8 @@ impl Relay {
         let mut progress = Progress::start();
         loop {
             self.process.check()?;
-            let answer = timeout(PATIENCE, self.readiness()).await?.unwrap_or_else(|error| error.to_string());
+            let response = timeout(PATIENCE, client::get(self.dashboard, "/readyz")).await?;
+            let answer = response.map_or_else(|error| error.to_string(), |(_, body)| body);
             // A relay that serves only some outboxes lists the others after this word.
             if answer.trim() == "ready" {
                 return Ok(());
@@ -194,15 +194,5 @@ impl Relay {
 
     pub(super) async fn stop(self) -> anyhow::Result<()> {
         timeout(PATIENCE, self.process.stop()).await.context("the relay did not stop within five minutes")?
-    }
-
-    /// Returns the body of `/readyz`.
-    async fn readiness(&self) -> std::io::Result<String> {
-        let mut stream = TcpStream::connect(self.dashboard).await?;
-        let request = format!("GET /readyz HTTP/1.0\r\nHost: {}\r\n\r\n", self.dashboard);
-        stream.write_all(request.as_bytes()).await?;
-        let mut response = String::new();
-        stream.read_to_string(&mut response).await?;
-        Ok(response.split_once("\r\n\r\n").unwrap_or_default().1.to_owned())
     }
 }

@@ -54,7 +54,14 @@ async fn only_a_request_that_the_proxy_may_have_forwarded_is_in_doubt() {
         ("https", page(407), true, ["Refused", "password in https_proxy"]),
         ("https", page(502), true, ["Refused", "the proxy answered 502"]),
         ("https", b"SSH-2.0\r\n\r\n".into(), true, ["Refused", "not HTTP"]),
+        ("https", format!("{TOKEN}\r\n\r\n").into(), true, ["Refused", "not HTTP"]),
         ("https", page(200), true, ["Refused", "corrupt message"]),
+        (
+            "https",
+            b"HTTP/1.0 200 Connection established\n\nno TLS".into(),
+            true,
+            ["Refused", "corrupt message"],
+        ),
     ] {
         let (address, mut heads) = serve(answer).await;
         let mut options =
