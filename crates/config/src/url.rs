@@ -105,8 +105,6 @@ impl ConnectionUrl {
         }
 
         let parts = url::parse(&text).map_err(|malformed| match malformed {
-            // JDBC's forms for clusters, such as `jdbc:mysql:replication://one,two/shop`.
-            Malformed::Scheme if lists_hosts(&text) => InvalidUrl::Host,
             Malformed::Scheme => InvalidUrl::Scheme,
             Malformed::Host => InvalidUrl::Host,
             Malformed::Port => InvalidUrl::Port,
@@ -207,6 +205,8 @@ impl fmt::Debug for ConnectionUrl {
 
 /// Whether the URL contains a literal password rather than a variable. RabbitMQ's `guest` does not count: it
 /// is publicly known and works only on the loopback interface.
+///
+/// No URL parser can answer this, because the text is a template, which may have a `${NAME}` even as its port.
 pub fn writes_password(text: &str) -> bool {
     let password = text.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')?.0.split_once(':'));
     let pairs = text.split(['?', '&']).filter_map(|pair| pair.split_once('='));
@@ -214,12 +214,6 @@ pub fn writes_password(text: &str) -> bool {
     in_query
         .chain(password.filter(|(_, password)| *password != "guest"))
         .any(|(_, password)| !password.is_empty() && !password.contains("${"))
-}
-
-/// Returns whether the authority of a URL has several hosts.
-fn lists_hosts(text: &str) -> bool {
-    let authority = text.split_once("://").and_then(|(_, rest)| rest.split(['/', '?']).next());
-    authority.and_then(|it| it.rsplit('@').next()).is_some_and(|hosts| hosts.contains(','))
 }
 
 pub fn is_kafka(scheme: &str) -> bool {
@@ -300,6 +294,7 @@ mod tests {
         for (text, problem) in [
             ("s3cr3t", InvalidUrl::Scheme),
             ("//app:s3cr3t@db", InvalidUrl::Scheme),
+            ("jdbc:mysql:replication://one,two/shop?password=s3cr3t", InvalidUrl::Scheme),
             ("mysql://", InvalidUrl::Host),
             ("mysql://app:s3cr3t@", InvalidUrl::Host),
             ("mysql://app:s3c/r3t@db/shop", InvalidUrl::Path),
@@ -324,8 +319,7 @@ mod tests {
             "postgres://app@one:5432,two:5432/shop",
             "mysql://app@one,two/shop",
             "amqp://one,two",
-            "jdbc:mysql:replication://one,two/shop",
-            "jdbc:aws-wrapper:postgresql://one,two/shop",
+            "jdbc:mysql://one,two/shop",
             "postgresql+psycopg://app@/shop?host=one:5432&host=two:5432",
         ] {
             let error = parse(text).unwrap_err().to_string();

@@ -1,6 +1,7 @@
 // Finds the URL with which consign reaches the store's tables. A guess could reach other tables or weaken TLS,
 // so every doubt is an error that asks for the option `databaseUrl`.
 import { isIPv6 } from "node:net";
+import { escape, stringify } from "node:querystring";
 import type { PoolDescription } from "../driver.js";
 import { INVALID_USAGE, WorkerError } from "./error.js";
 
@@ -20,6 +21,7 @@ export function deriveUrl(pool: PoolDescription | undefined): string {
   return pool.url();
 }
 
+/** `URL` would reject a `#` in the password, with an error that holds the URL, and would leave a JDBC URL unchanged. */
 export function withDatabase(url: string, database: string | undefined): string {
   return database ? url.replace(/^([^/]*\/\/[^/?]*)[^?]*/, `$1/${encodeURIComponent(database)}`) : url;
 }
@@ -49,11 +51,12 @@ export function requireKnownTls(settings: object, known: readonly string[]): voi
 }
 
 export function formatUrl({ scheme, host, port, user, password, database, parameters }: UrlParts): string {
-  const encode = (text: string | undefined) => encodeURIComponent(text ?? "");
-  const login = encode(user) + (password ? `:${encode(password)}` : "");
-  const present = Object.entries(parameters).filter(([, value]) => value);
-  const query = present.map(([name, value]) => `${name}=${encode(value)}`).join("&");
+  const url = new URL(`${scheme}://${isIPv6(host) ? `[${host}]` : host}:${port}`);
+  // The setters leave a `%` as it is.
+  url.username = escape(user ?? "");
+  url.password = escape(password ?? "");
 
-  const server = `${isIPv6(host) ? `[${host}]` : host}:${port}`;
-  return `${scheme}://${login && `${login}@`}${server}/${encode(database)}${query && `?${query}`}`;
+  // `URL` would drop a database named `..`, and write a space in a parameter as `+`, which consign reads literally.
+  const query = stringify(Object.fromEntries(Object.entries(parameters).filter(([, value]) => value)));
+  return `${url.href}/${escape(database ?? "")}${query && `?${query}`}`;
 }

@@ -29,25 +29,23 @@ impl FromStr for Url {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (encrypted, rest) = match text.split_once("://") {
-            Some(("https", rest)) => (true, rest),
-            Some(("http", rest)) => (false, rest),
-            _ => return Err("must start with https:// or http://".into()),
+        const FORM: &str = "must start with https:// or http:// and a host without placeholders, and special \
+                            characters must be percent-encoded as %XX";
+
+        // `Uri` accepts braces in the path and the query, but not in the host. It would drop a fragment.
+        let uri = text.parse::<Uri>().ok().filter(|_| text.is_ascii() && !text.contains('#')).ok_or(FORM)?;
+        let (Some(scheme @ ("http" | "https")), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
+            return Err(FORM.into());
         };
 
-        let (authority, target) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-        if authority.contains('@') {
+        if authority.as_str().contains('@') {
             return Err("contains a user name: put credentials into auth or auth_file".into());
         }
-        let is_whole =
-            |it: &Authority| !it.host().is_empty() && (it.port_u16().is_some() || it.host() == authority);
-        let authority = authority
-            .parse()
-            .ok()
-            .filter(is_whole)
-            .ok_or("has an invalid host or port: write them out, without placeholders")?;
+        if authority.host().is_empty() || authority.port_u16().is_none() && authority != authority.host() {
+            return Err("has an invalid host or port: write a host, and a port up to 65535".into());
+        }
 
-        let target = if target.starts_with('/') { target.to_owned() } else { format!("/{target}") };
+        let target = uri.query().map_or(uri.path().to_owned(), |query| format!("{}?{query}", uri.path()));
         let mut pieces = target.split('{');
         let mut parts = vec![pieces.next().unwrap_or_default().to_owned()];
         for piece in pieces {
@@ -58,11 +56,10 @@ impl FromStr for Url {
             parts.extend([name.to_owned(), text.to_owned()]);
         }
 
-        let plain = parts.concat();
-        if plain.contains(['#', '}']) || !plain.is_ascii() || plain.parse::<Uri>().is_err() {
-            return Err("contains a character that is not allowed in a URL: percent-encode it as %XX".into());
+        if parts.iter().any(|part| part.contains('}')) {
+            return Err("has a } outside a placeholder: percent-encode it as %7D".into());
         }
-        Ok(Self { encrypted, authority, parts })
+        Ok(Self { encrypted: scheme == "https", authority: authority.clone(), parts })
     }
 }
 
@@ -151,5 +148,27 @@ mod tests {
         let url: Url = "https://example.com/hooks/{event_type}?token=a".parse().unwrap();
 
         assert_eq!(path_digest(&url), 0x9d46_8431);
+    }
+
+    #[test]
+    fn the_path_and_the_query_are_kept_as_written() {
+        for (written, kept) in
+            [("", "/"), ("?a", "/?a"), ("/a?", "/a?"), ("//a/../%2e?b?c", "//a/../%2e?b?c")]
+        {
+            let url: Url = format!("https://example.com{written}").parse().unwrap();
+
+            assert_eq!(url.parts, [kept]);
+        }
+    }
+
+    #[test]
+    fn an_invalid_url_is_rejected_without_being_quoted() {
+        for rest in
+            ["a:{key}/", "a:/", ":80/", "a\\b/", "a#/", "a/#", "a/}", "a/{", "a/é", "a/ ", "a:b@c/", "a:b/@c"]
+        {
+            let error = format!("https://{rest}s3cret").parse::<Url>().unwrap_err();
+
+            assert!(!error.contains("s3cret"), "{rest}: {error}");
+        }
     }
 }

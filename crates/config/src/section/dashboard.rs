@@ -2,6 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use url::{Position, Url};
+
 use crate::checker::Checker;
 use crate::connection::secret::Secret;
 use crate::raw::{RawDashboard, RawProxy, RawToken};
@@ -112,15 +114,20 @@ pub fn read_dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> O
     Some(DashboardConfig { listen: address, url, tokens, proxy, readonly, payloads, redact })
 }
 
-fn public_url(url: &str) -> Option<PublicUrl> {
-    let (scheme, rest) = url.split_once("://").filter(|(scheme, _)| ["http", "https"].contains(scheme))?;
-    let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let is_https = scheme == "https";
-    let host = host.strip_suffix(if is_https { ":443" } else { ":80" }).unwrap_or(host).to_ascii_lowercase();
-    let prefix = path.trim_end_matches('/').to_owned();
+/// Normalizes the URL as a browser does, so that it equals the headers `Host` and `Origin`.
+fn public_url(text: &str) -> Option<PublicUrl> {
+    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"))?;
+    // These two parts include any user, query or fragment, which the check then rejects.
+    let host = &url[Position::BeforeUsername..Position::AfterPort];
+    let prefix = url[Position::BeforePath..].trim_end_matches('/');
+
     let is_plain =
-        is_made_of(&host, ".-_:[]") && prefix.split('/').skip(1).all(|step| is_made_of(step, ".-_~"));
-    is_plain.then_some(PublicUrl { is_https, host, prefix })
+        is_made_of(host, ".-_:[]") && prefix.split('/').skip(1).all(|step| is_made_of(step, ".-_~"));
+    is_plain.then(|| PublicUrl {
+        is_https: url.scheme() == "https",
+        host: host.into(),
+        prefix: prefix.into(),
+    })
 }
 
 fn is_made_of(text: &str, punctuation: &str) -> bool {

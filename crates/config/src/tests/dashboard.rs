@@ -104,6 +104,9 @@ fn unsafe_access_rules_and_invalid_checks_are_rejected() {
     for (keys, expected) in [
         ("url = \"ops.example.com\"".into(), "dashboard.url: invalid URL"),
         ("url = \"https://a/b;Domain=c\"".into(), "dashboard.url: invalid URL"),
+        ("url = \"https://me:s3cr3t@a/\"".into(), "dashboard.url: invalid URL"),
+        ("url = \"https://a?b\"".into(), "dashboard.url: invalid URL"),
+        ("url = \"https://a:99999\"".into(), "dashboard.url: invalid URL"),
         ("proxy = {}".into(), "consign.toml:4: dashboard.proxy.from: required key is missing: list"),
         ("proxy = { from = [\"0.0.0.0/0\"] }".into(), "matches every address"),
         ("payloads = \"operator\"".into(), "did you mean \"operators\""),
