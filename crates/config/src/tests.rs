@@ -268,25 +268,35 @@ fn the_error_for_a_missing_file_explains_how_to_set_the_path() {
 mod encodings {
     use super::*;
 
-    /// PowerShell's `>` writes UTF-16. UTF-8 with a byte-order mark is common and must be accepted.
-    #[test]
-    fn the_error_for_a_file_that_is_not_utf8_names_the_encoding() {
+    fn load(bytes: &[u8]) -> Result<(), String> {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("consign.toml");
-        let load = |bytes: &[u8]| {
-            std::fs::write(&file, bytes).unwrap();
-            Config::load(&file, &Environment::default()).map(drop).map_err(|error| error.to_string())
-        };
-        let wide: Vec<u8> = format!("\u{feff}{WHOLE}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        std::fs::write(&file, bytes).unwrap();
+        Config::load(&file, &Environment::default()).map(drop).map_err(|error| error.to_string())
+    }
 
-        let error = load(&wide).unwrap_err();
-        assert!(error.contains("is UTF-16: save it as UTF-8"), "{error}");
-        let error = load(b"[store]\nurl = \"sqlite:caf\xe9.db\"\n").unwrap_err();
-        assert!(error.contains("contains invalid UTF-8 on line 2: save it as UTF-8"), "{error}");
-        assert_eq!(
-            load(format!("\u{feff}{WHOLE}").as_bytes()),
-            Ok(()),
-            "a UTF-8 byte-order mark is accepted"
-        );
+    #[test]
+    fn a_byte_order_mark_and_windows_line_ends_are_accepted() {
+        assert_eq!(load(format!("\u{feff}{WHOLE}").replace('\n', "\r\n").as_bytes()), Ok(()));
+    }
+
+    /// PowerShell's `>` writes UTF-16 with a byte-order mark.
+    #[test]
+    fn the_error_for_another_encoding_names_the_file_and_utf8() {
+        let utf16 = |text: &str, order: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(order).collect();
+        let gbk = b"[store]\n# \xb6\xa9\xb5\xa5\n".to_vec();
+        let latin_1 = b"[store]\nurl = \"sqlite:caf\xe9.db\"\n".to_vec();
+        for (bytes, problem) in [
+            (utf16("\u{feff}[store]", u16::to_le_bytes), "contains invalid UTF-8 on line 1"),
+            (utf16("\u{feff}[store]", u16::to_be_bytes), "contains invalid UTF-8 on line 1"),
+            (utf16("[store]", u16::to_le_bytes), "is not UTF-8 text"),
+            (utf16("[store]", u16::to_be_bytes), "is not UTF-8 text"),
+            (gbk, "contains invalid UTF-8 on line 2"),
+            (latin_1, "contains invalid UTF-8 on line 2"),
+        ] {
+            let error = load(&bytes).unwrap_err();
+
+            assert!(error.contains(&format!("consign.toml:1: {problem}: save it as UTF-8")), "{error}");
+        }
     }
 }

@@ -3,8 +3,6 @@
 
 use std::fmt::Write;
 
-mod signature;
-
 /// The UTF-8 byte-order mark.
 const MARK: &[u8] = "\u{feff}".as_bytes();
 
@@ -61,13 +59,6 @@ pub struct InvalidJson {
 impl Json {
     /// Parses UTF-8 JSON (RFC 8259). Rejects nesting deeper than 128 and exponents beyond 64 bits.
     pub fn parse(text: &[u8]) -> Result<Self, InvalidJson> {
-        Self::read(text).map_err(|error| match signature::recognize(text) {
-            Some(problem) => InvalidJson { at: 0, problem },
-            None => error,
-        })
-    }
-
-    fn read(text: &[u8]) -> Result<Self, InvalidJson> {
         let start = text.len() - unmarked(text).len();
         let text = std::str::from_utf8(text)
             .map_err(|error| InvalidJson { at: error.valid_up_to(), problem: "not UTF-8" })?;

@@ -40,20 +40,19 @@ impl Limit {
     }
 }
 
-/// Reads a UTF-8 file and strips its byte-order mark. UTF-16, which PowerShell's `>` writes, gets its own
-/// error.
+/// Reads a UTF-8 file and strips its byte-order mark.
 pub fn read(path: &Path, limit: Limit) -> Result<String, String> {
     let bytes = limit.read(path).map_err(|error| format!("cannot be read: {error}"))??;
-    let wide =
-        [b"\xff\xfe", b"\xfe\xff"].iter().any(|mark| bytes.starts_with(*mark)) || bytes.get(1) == Some(&0);
-    if wide {
-        return Err("is UTF-16: save it as UTF-8, in PowerShell with Out-File -Encoding utf8".into());
-    }
     let text = String::from_utf8(bytes).map_err(|error| {
         let bytes = error.as_bytes();
         let line = bytes[..error.utf8_error().valid_up_to()].split(|byte| *byte == b'\n').count();
         format!("contains invalid UTF-8 on line {line}: save it as UTF-8")
     })?;
+
+    // ASCII in UTF-16 is also valid UTF-8, unless it has a byte-order mark.
+    if text.bytes().take(2).any(|byte| byte == 0) {
+        return Err("is not UTF-8 text: save it as UTF-8".into());
+    }
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }
 

@@ -34,7 +34,7 @@ const ADDED_BY_ROCKETMQ: &str = "UNIQ_KEY WAIT CLUSTER MIN_OFFSET MAX_OFFSET CON
                                  REAL_TOPIC REAL_QID TIMER_OUT_MS TIMER_ENQUEUE_MS TIMER_DEQUEUE_MS";
 
 const BODY_ONLY: &str = "the file was read as a body alone, so the destination, key, headers and properties were not \
-                         compared; `consign help preview` lists the forms that have them";
+                         compared; `consign help preview` lists the forms that have them, which must be in UTF-8";
 const OTHER_DEDUPLICATION_ID: &str = "consign sends its own deduplication id, so the FIFO queue keeps both messages \
                                       if the poller sends an event too: stop the poller first";
 
@@ -65,10 +65,6 @@ fn parse(bytes: Vec<u8>) -> anyhow::Result<Vec<Recorded>> {
     ensure!(
         !matches!(bytes.trim_ascii(), b"" | b"[]"),
         "the file has no message: save one while the queue has some"
-    );
-    ensure!(
-        !matches!(bytes[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]),
-        "the file is in UTF-16: save it as UTF-8"
     );
     ensure!(
         !bounded::has_too_many_values(&bytes),
@@ -319,7 +315,7 @@ mod tests {
 
     #[test]
     fn a_file_that_would_be_misread_is_rejected() {
-        for file in [&b"\n"[..], b"[]", b"\xff\xfe{\0}\0", br#"{"body": 1, "headers": "a=b"}"#] {
+        for file in [&b"\n"[..], b"[]", br#"{"body": 1, "headers": "a=b"}"#] {
             assert!(parse(file.into()).is_err(), "{file:?}");
         }
     }

@@ -115,9 +115,9 @@ async fn unreadable_messages_are_dead_lettered_with_a_specific_reason() {
     let wide: Vec<u8> = "{}".encode_utf16().flat_map(u16::to_le_bytes).collect();
     let cases = [
         (serde_json::to_vec(std::str::from_utf8(&plain).unwrap()).unwrap(), "JSON inside a string"),
-        (section, "an AMQP 1.0 value section"),
-        (wide, "UTF-16"),
-        (b"\x1f\x8b\x08".to_vec(), "gzip"),
+        (section, "not UTF-8"),
+        (wide, "not valid JSON at byte 1"),
+        (b"\x1f\x8b\x08".to_vec(), "not UTF-8"),
         (Vec::new(), "the text is empty"),
         (paid(1, "2026-11-30T08:15:30"), "a time without an offset"),
         (paid(1, "2026-11-30"), "a date without a time of day"),

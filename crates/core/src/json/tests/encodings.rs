@@ -12,22 +12,8 @@ fn a_byte_order_mark_changes_nothing() {
     assert_eq!(marked("\u{feff}1"), Err(InvalidJson { at: 3, problem: "unexpected character" }));
 }
 
-/// Reported in rabbitmq/rabbitmq-amqp-dotnet-client#115 and Workable/rabbit-queue#75.
 #[test]
-fn the_error_names_a_recognized_non_json_format() {
-    for (bytes, name) in [
-        (&b"\x00Sw\xa1\x0b{\"order\":1}"[..], "AMQP 1.0"),
-        (b"\x1f\x8b\x08\x00", "gzip"),
-        (b"\xff\xfe{\x00}\x00", "UTF-16"),
-        (b"{\x00}\x00", "UTF-16"),
-        (b"\xac\xed\x00\x05sr", "Java"),
-        (b"\x80\x05\x95", "pickle"),
-        (b"{'order': 1}", "json.dumps"),
-        (b"eyJvcmRlciI6MX0=", "base64"),
-        (b"<order id='1'/>", "XML"),
-    ] {
-        let text = Json::parse(bytes).unwrap_err().to_string();
-
-        assert!(text.contains(name), "{text}");
-    }
+fn the_error_for_another_encoding_names_utf8() {
+    assert_eq!(Json::parse(b"\xff\xfe{\0}\0"), Err(InvalidJson { at: 0, problem: "not UTF-8" }));
+    assert_eq!(Json::parse(b"\"caf\xe9\""), Err(InvalidJson { at: 4, problem: "not UTF-8" }));
 }
