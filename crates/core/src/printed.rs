@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use crate::value::Timestamp;
 
+const TIME_FORMAT: &str = "%Y-%m-%dT%H:%M:%SZ";
+
 /// Quotes `text` as one word of a shell command, unless it needs no quotes. On Windows, the shell is PowerShell.
 pub fn shell_word(text: &str) -> String {
     if cfg!(windows) { powershell_word(text) } else { posix_word(text) }
@@ -72,13 +74,13 @@ pub fn shell_operand(value: &str) -> String {
 /// Formats a Unix time in whole seconds, as in `2026-03-01T12:30:00Z`.
 pub fn printed_time(since_epoch: Duration) -> String {
     let time = jiff::Timestamp::UNIX_EPOCH.checked_add(since_epoch).unwrap_or(jiff::Timestamp::MAX);
-    time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+    time.strftime(TIME_FORMAT).to_string()
 }
 
 /// Formats a stored time like [`printed_time`]. The time must be in UTC, or have an offset. Other text is unchanged.
 pub fn printed_utc(stored: &str) -> String {
     let Some(time) = Timestamp::parse_stored(stored) else { return stored.to_owned() };
-    time.cut(0).to_string().replace(' ', "T").replace(".000000", "Z")
+    time.utc().strftime(TIME_FORMAT).to_string()
 }
 
 /// Matches control characters, and invisible marks that make different keys look the same.

@@ -30,10 +30,7 @@ impl When {
     /// Parses the end of a period. A printed time has lost its fraction, so it stands for its whole second.
     pub fn parse_end(text: &str) -> Result<Self, &'static str> {
         Ok(match Self::parse_start(text)? {
-            Self::Zoned(time) if !text.contains(['.', ',']) => {
-                let last = time.to_string().replace(".000000", ".999999");
-                Self::Zoned(Timestamp::parse_stored(&last).unwrap_or(time))
-            }
+            Self::Zoned(time) if !text.contains(['.', ',']) => Self::Zoned(time.end_of_second()),
             when => when,
         })
     }

@@ -4,8 +4,8 @@ use std::fmt;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use jiff::civil::{self, Date, DateTime, Time};
-use jiff::fmt::strtime;
+use jiff::civil::{self, DateTime};
+use jiff::fmt::temporal::Pieces;
 
 /// Civil times in UTC stand for instants here, because `jiff::Timestamp` ends before 9999-12-31, which
 /// applications use for "never".
@@ -51,16 +51,16 @@ impl Timestamp {
     /// Digits beyond microseconds are truncated, never rounded, so that duplicates written with seven and with
     /// nine digits are the same instant.
     pub fn parse(text: &str) -> Result<Self, InvalidTimestamp> {
-        let (local, zone) = split_local(text)?;
-        Self::at_offset(local, offset(zone)?)
+        let (local, offset) = parse_local_and_offset(text)?;
+        Self::at_offset(local, offset.ok_or(InvalidTimestamp::NoOffset)?)
     }
 
     /// Parses the text of a database column, which is in UTC unless it has an offset. Returns `None` if the text
     /// is not a timestamp.
     pub fn parse_stored(text: &str) -> Option<Self> {
-        let (local, zone) = split_local(text).ok()?;
-        let offset = if zone.is_empty() { SignedDuration::ZERO } else { offset(zone).ok()? };
-        Self::at_offset(local, offset).ok()
+        let (local, offset) = parse_local_and_offset(text).ok()?;
+        let names_zone = text.ends_with(']');
+        Self::at_offset(local, offset.or((!names_zone).then_some(SignedDuration::ZERO))?).ok()
     }
 
     /// Returns the time since 1970-01-01 UTC, or `None` for an earlier instant.
@@ -79,59 +79,57 @@ impl Timestamp {
         Self { micros: self.micros - self.micros % 10_i64.pow(6_u32.saturating_sub(digits)) }
     }
 
+    /// Returns the last microsecond of this instant's second.
+    #[must_use]
+    pub const fn end_of_second(self) -> Self {
+        Self { micros: self.cut(0).micros + 999_999 }
+    }
+
     fn at_offset(local: DateTime, offset: SignedDuration) -> Result<Self, InvalidTimestamp> {
         let utc = local.checked_sub(offset).ok().filter(|utc| *utc >= YEAR_ZERO);
         let micros = utc.and_then(|utc| utc.duration_since(YEAR_ZERO).as_micros().try_into().ok());
         Ok(Self { micros: micros.ok_or(InvalidTimestamp::OutOfRange)? })
     }
 
-    fn utc(self) -> DateTime {
+    pub(crate) fn utc(self) -> DateTime {
         YEAR_ZERO + SignedDuration::from_micros(self.micros)
     }
 }
 
-/// Parses the leading date and time of day, and returns them with the remaining text.
-///
-/// The checks of separators rule out the other ISO 8601 forms that `jiff` accepts, such as `20260131T23`.
-fn split_local(text: &str) -> Result<(DateTime, &str), InvalidTimestamp> {
-    use InvalidTimestamp::{LeapSecond, Malformed, NoTime};
-    let (date, rest) = text.split_at_checked(10).filter(|_| text.get(4..5) == Some("-")).ok_or(Malformed)?;
-    let date: Date = date.parse().map_err(|_| Malformed)?;
-    if rest.is_empty() {
-        return Err(NoTime);
+fn parse_local_and_offset(text: &str) -> Result<(DateTime, Option<SignedDuration>), InvalidTimestamp> {
+    let text = rewrite_variants(text);
+    let pieces = Pieces::parse(&text).map_err(|_| InvalidTimestamp::Malformed)?;
+    let time = pieces.time().ok_or(InvalidTimestamp::NoTime)?;
+    let offset = pieces.to_numeric_offset().map(|offset| SignedDuration::from_secs(offset.seconds().into()));
+
+    // `jiff` also accepts other forms of ISO 8601, such as `20260131T23`, and offsets of more than a day.
+    if text.get(13..14) != Some(":") || offset.is_some_and(|offset| offset.as_hours().abs() >= 24) {
+        return Err(InvalidTimestamp::Malformed);
     }
-    let rest = rest.strip_prefix(['T', 't', ' ']).filter(|rest| rest.get(2..3) == Some(":"));
-    let rest = rest.ok_or(Malformed)?;
-    let end = rest.find(|next| !matches!(next, '0'..='9' | ':' | '.' | ',')).unwrap_or(rest.len());
-    let (clock, excess) = rest[..end].split_at(end.min("HH:MM:SS.ffffff".len()));
-    let time: Time = clock.parse().map_err(|_| Malformed)?;
-    if !excess.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(Malformed);
+    // `jiff` reads second 60 as 59, which would make two instants equal.
+    if text.get(16..19) == Some(":60") {
+        return Err(InvalidTimestamp::LeapSecond);
     }
-    // `jiff` would read second 60 as 59, which makes two instants equal.
-    if clock.get(6..8) == Some("60") {
-        return Err(LeapSecond);
-    }
-    Ok((date.to_datetime(time), &rest[end..]))
+    Ok((pieces.date().to_datetime(time), offset))
 }
 
-/// Parses the UTC offset that follows a time of day.
-fn offset(text: &str) -> Result<SignedDuration, InvalidTimestamp> {
-    // A time zone name adds nothing once the offset is known.
-    let text = match text.strip_suffix(']') {
-        Some(named) => named.split_once('[').ok_or(InvalidTimestamp::Malformed)?.0,
-        None => text,
+/// Rewrites the variants that `jiff` rejects: zone names such as Java's `[GMT+08:00]`, an offset that is a word or
+/// follows a space, and more than nine fractional digits.
+fn rewrite_variants(text: &str) -> String {
+    let text = text.strip_suffix(']').and_then(|named| named.split_once('[')).map_or(text, |(time, _)| time);
+    let mut text = match text.strip_suffix("UTC").or(text.strip_suffix("GMT")) {
+        Some(local) => format!("{local}Z"),
+        None => text.to_owned(),
     };
-    match text.strip_prefix(' ').unwrap_or(text) {
-        "" => Err(InvalidTimestamp::NoOffset),
-        "Z" | "z" | "UTC" | "GMT" => Ok(SignedDuration::ZERO),
-        digits => ["%:::z", "%z"]
-            .into_iter()
-            .find_map(|format| strtime::parse(format, digits).ok()?.offset())
-            .map(|offset| SignedDuration::from_secs(offset.seconds().into()))
-            .filter(|offset| offset.abs() < SignedDuration::from_hours(24))
-            .ok_or(InvalidTimestamp::Malformed),
+
+    if let Some(space) = text.rfind(' ').filter(|space| text[space + 1..].starts_with(['+', '-', 'Z', 'z'])) {
+        text.remove(space);
     }
+    if let Some(start) = text.find(['.', ',']).map(|separator| separator + 1) {
+        let digits = text[start..].bytes().take_while(u8::is_ascii_digit).count();
+        text.drain(start + digits.min(6)..start + digits);
+    }
+    text
 }
 
 impl fmt::Display for Timestamp {
@@ -172,6 +170,7 @@ mod tests {
             ("2026-01-31T23:59Z", "2026-01-31 23:59:00.000000"),
             ("2026-02-01T08:59+09:00", "2026-01-31 23:59:00.000000"),
             ("2026-02-01T00:59:59.123+01:00[Europe/Paris]", "2026-01-31 23:59:59.123000"),
+            ("2026-02-01T07:59:59+08:00[GMT+08:00]", "2026-01-31 23:59:59.000000"),
             ("1890-01-01T00:09:21+00:09:21", "1890-01-01 00:00:00.000000"),
             ("2026-01-31T23:59:59-00:00", "2026-01-31 23:59:59.000000"),
             ("2026-01-31T23:59:59+23:59", "2026-01-31 00:00:59.000000"),
@@ -266,6 +265,7 @@ mod tests {
             assert_eq!(Timestamp::parse_stored(stored), Some(instant), "{stored}");
         }
         assert_eq!(Timestamp::parse_stored("2026-01-31"), None);
+        assert_eq!(Timestamp::parse_stored("2026-01-31 23:59:59[Europe/Paris]"), None);
         assert_eq!(Timestamp::parse_stored("0000-00-00 00:00:00"), None);
     }
 
