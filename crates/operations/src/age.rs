@@ -2,27 +2,22 @@
 
 use std::time::Duration;
 
+use jiff::civil::DateTime;
+use jiff::{SignedDuration, Span, SpanRelativeTo};
+
 /// A hundred years. A longer age is a typo, and databases cannot subtract it from a timestamp.
 const AGE_MAX: Duration = Duration::from_hours(36_500 * 24);
 
 /// Parses a whole number with a unit, up to a hundred years.
 pub fn parse(text: &str) -> Result<Duration, String> {
-    const FORM: &str = "write a whole number and s, m, h, d or w, such as 2h or 30d";
-    let unit = text.chars().last().ok_or_else(|| FORM.to_owned())?;
-    let seconds = match unit {
-        's' => 1,
-        'm' => 60,
-        'h' => 3_600,
-        'd' => 86_400,
-        'w' => 604_800,
-        _ => return Err(FORM.into()),
-    };
-    let number = &text[..text.len() - 1];
+    // `jiff` also accepts signs, fractions and units below a second, which `shown` could not print.
+    let number = text.strip_suffix(['s', 'm', 'h', 'd', 'w']).unwrap_or_default();
     if number.is_empty() || !number.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(FORM.into());
+        return Err("write a whole number and s, m, h, d or w, such as 2h or 30d".into());
     }
-    let age =
-        number.parse::<u64>().ok().and_then(|number| number.checked_mul(seconds)).map(Duration::from_secs);
+
+    let age = text.parse().and_then(|span: Span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
+    let age = age.ok().map(SignedDuration::unsigned_abs);
     age.filter(|age| *age <= AGE_MAX).ok_or_else(|| "the maximum age is a hundred years".into())
 }
 
@@ -57,42 +52,10 @@ pub fn parse_moment(text: &str) -> Result<Moment, String> {
 
 /// Pads a date and optional time to full width, because databases compare timestamps as text.
 pub fn date(text: &str) -> Option<String> {
-    let (day, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00"));
-    let [year, month, date] = parse_three_numbers(day, '-', [4, 2, 2])?;
-    if year == 0 || !(1..=12).contains(&month) || !(1..=days_in_month(year, month)).contains(&date) {
-        return None;
-    }
-    let with_seconds = if time.len() == 5 { format!("{time}:00") } else { time.to_owned() };
-    let (whole, fraction) = with_seconds.split_once('.').unwrap_or((&with_seconds, "0"));
-    let [hour, minute, second] = parse_three_numbers(whole, ':', [2, 2, 2])?;
-    if hour > 23 || minute > 59 || second > 59 || !(1..=6).contains(&fraction.len()) || !is_digits(fraction) {
-        return None;
-    }
-    Some(format!("{day} {whole}.{fraction:0<6}"))
-}
-
-/// Parses three fixed-width numbers that are separated by `between`.
-fn parse_three_numbers(text: &str, between: char, lengths: [usize; 3]) -> Option<[u32; 3]> {
-    let mut parts = text.split(between);
-    let mut numbers = [0; 3];
-    for (number, length) in numbers.iter_mut().zip(lengths) {
-        let part = parts.next().filter(|part| part.len() == length && is_digits(part))?;
-        *number = part.parse().ok()?;
-    }
-    parts.next().is_none().then_some(numbers)
-}
-
-fn is_digits(text: &str) -> bool {
-    text.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-const fn days_in_month(year: u32, month: u32) -> u32 {
-    match month {
-        2 if year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400)) => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
+    let time = text.parse::<DateTime>().ok().filter(|time| time.year() > 0)?;
+    let padded = format!("{} {:.6}", time.date(), time.time());
+    // Refuse a text of which `jiff` has dropped or changed a part, such as an offset or second 60.
+    padded.starts_with(&text.replace('T', " ")).then_some(padded)
 }
 
 #[cfg(test)]
@@ -101,9 +64,16 @@ mod tests {
 
     #[test]
     fn an_age_is_a_whole_number_with_its_unit() {
-        for (text, seconds) in
-            [("0s", 0), ("90s", 90), ("15m", 900), ("2h", 7_200), ("30d", 2_592_000), ("1w", 604_800)]
-        {
+        for (text, seconds) in [
+            ("0s", 0),
+            ("90s", 90),
+            ("15m", 900),
+            ("2h", 7_200),
+            ("30d", 2_592_000),
+            ("1w", 604_800),
+            ("36500d", 3_153_600_000),
+            ("3153600000s", 3_153_600_000),
+        ] {
             assert_eq!(parse(text), Ok(Duration::from_secs(seconds)), "{text}");
         }
     }
