@@ -6,17 +6,19 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
+use ipnet::IpNet;
+
 /// An IP network in CIDR notation, such as `10.1.0.0/16`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Network(IpAddr, u32);
+pub struct Network(IpNet);
 
-const fn v4(a: u8, b: u8, c: u8, d: u8, bits: u32) -> Network {
-    Network(IpAddr::V4(Ipv4Addr::new(a, b, c, d)), bits)
+const fn v4(a: u8, b: u8, c: u8, d: u8, bits: u8) -> Network {
+    Network(IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(a, b, c, d)), bits))
 }
 
 /// Builds a network from the first two groups of its address and its prefix length.
-const fn v6(first: u16, second: u16, bits: u32) -> Network {
-    Network(IpAddr::V6(Ipv6Addr::new(first, second, 0, 0, 0, 0, 0, 0)), bits)
+const fn v6(first: u16, second: u16, bits: u8) -> Network {
+    Network(IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(first, second, 0, 0, 0, 0, 0, 0)), bits))
 }
 
 /// Always forbidden: link-local networks, and the other cloud metadata addresses of Azure, Alibaba and AWS.
@@ -56,14 +58,14 @@ const SPECIAL: [Network; 17] = [
 ];
 
 impl Network {
-    fn contains(self, address: IpAddr) -> bool {
-        // The number of leading bits that both addresses share must reach the prefix length.
-        let common = match (self.0, address) {
-            (IpAddr::V4(own), IpAddr::V4(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
-            (IpAddr::V6(own), IpAddr::V6(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
-            (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => return false,
-        };
-        common >= self.1
+    /// An IPv4 network contains no IPv6 address, and an IPv6 network no IPv4 address.
+    pub fn contains(self, address: IpAddr) -> bool {
+        self.0.contains(&address)
+    }
+
+    /// Whether the network contains every IPv4 address or every IPv6 address.
+    pub fn is_everything(self) -> bool {
+        self.0.prefix_len() == 0
     }
 }
 
@@ -71,14 +73,8 @@ impl FromStr for Network {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let read = || {
-            let (address, bits) =
-                text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
-            let address: IpAddr = address.parse().ok()?;
-            let all = if address.is_ipv4() { 32 } else { 128 };
-            Some(Self(address, bits.map_or(Some(all), |bits| bits.parse().ok()).filter(|bits| *bits <= all)?))
-        };
-        read().ok_or_else(|| format!("{text:?} is not a network: use CIDR notation, such as \"10.1.0.0/16\""))
+        let network = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).map(Self);
+        network.map_err(|_| format!("{text:?} is not a network: use CIDR notation, such as \"10.1.0.0/16\""))
     }
 }
 

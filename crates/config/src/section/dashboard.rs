@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use consign_broker::http::Network;
 use url::{Position, Url};
 
 use crate::checker::Checker;
@@ -60,8 +61,7 @@ pub struct PublicUrl {
 /// A reverse proxy that authenticates users.
 #[derive(Clone, Debug)]
 pub struct ProxyConfig {
-    /// The proxy's networks as address and prefix length. IPv4 networks are mapped into IPv6.
-    from: Vec<(u128, u32)>,
+    from: Vec<Network>,
     /// The header that names the user.
     pub user: String,
     /// The header that lists the user's groups.
@@ -73,8 +73,12 @@ pub struct ProxyConfig {
 impl ProxyConfig {
     /// Returns whether `peer` is one of the proxy's addresses.
     pub fn is_at(&self, peer: IpAddr) -> bool {
-        // The leading zeros of the XOR are the bits that both addresses have in common.
-        self.from.iter().any(|(first, length)| (first ^ address_bits(peer)).leading_zeros() >= *length)
+        // Both the config and the listener may write an IPv4 address in its IPv6 form.
+        let mapped = match peer {
+            IpAddr::V4(address) => address.to_ipv6_mapped().into(),
+            IpAddr::V6(_) => peer,
+        };
+        self.from.iter().any(|network| network.contains(peer.to_canonical()) || network.contains(mapped))
     }
 }
 
@@ -167,22 +171,9 @@ fn read_proxy(
     }
 }
 
-/// Parses `address` or `address/length` into an IPv6 address and prefix length. Rejects the length 0, which would
-/// trust every address.
-fn parse_network(text: &str) -> Option<(u128, u32)> {
-    let (address, length) =
-        text.split_once('/').map_or((text, None), |(address, length)| (address, Some(length)));
-    let address: IpAddr = address.parse().ok()?;
-    let whole = if address.is_ipv4() { 32 } else { 128 };
-    let length = length.map_or(Some(whole), |length| length.parse().ok())?;
-    (1..=whole).contains(&length).then(|| (address_bits(address), 128 - whole + length))
-}
-
-const fn address_bits(address: IpAddr) -> u128 {
-    match address {
-        IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
-        IpAddr::V6(address) => address.to_bits(),
-    }
+/// Rejects a network that would trust every address.
+fn parse_network(text: &str) -> Option<Network> {
+    text.parse::<Network>().ok().filter(|network| !network.is_everything())
 }
 
 fn read_token(checker: &mut Checker<'_>, index: usize, raw: RawToken) -> Option<Token> {
