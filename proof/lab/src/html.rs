@@ -119,20 +119,9 @@ fn figures(found: Found, words: &Words) -> String {
         .join(", ")
 }
 
-/// Escapes text for use in HTML elements and attributes.
+/// Escapes text for use in HTML elements, and in attributes between double quotes.
 pub fn escaped(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '"' => out.push_str("&quot;"),
-            '\'' => out.push_str("&#39;"),
-            other => out.push(other),
-        }
-    }
-    out
+    maud::html! { (text) }.into_string()
 }
 
 #[cfg(test)]
@@ -141,6 +130,6 @@ mod tests {
 
     #[test]
     fn escaped_text_cannot_open_a_tag_or_attribute() {
-        assert_eq!(escaped("<b a=\"1\" c='2'>&"), "&lt;b a=&quot;1&quot; c=&#39;2&#39;&gt;&amp;");
+        assert_eq!(escaped("<b a=\"1\" c='2'>&"), "&lt;b a=&quot;1&quot; c='2'&gt;&amp;");
     }
 }

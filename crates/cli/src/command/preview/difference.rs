@@ -63,12 +63,9 @@ fn find<'p>(pairs: &'p [(impl AsRef<str>, String)], name: &str) -> Option<&'p St
 /// ordinary text.
 fn is_binary(value: &Json, is_from_topic: bool) -> bool {
     let Json::Text(text) = value else { return false };
-    let byte = |pair: &[u8]| {
-        let byte = u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok()?;
-        (format!("{byte:02x}").as_bytes() == pair).then_some(byte)
-    };
     let digits = text.strip_prefix("0x").filter(|_| is_from_topic);
-    let bytes: Option<Vec<u8>> = digits.and_then(|digits| digits.as_bytes().chunks(2).map(byte).collect());
+    let bytes =
+        digits.and_then(|digits| hex::decode(digits).ok().filter(|bytes| hex::encode(bytes) == digits));
     text.contains('\0') || bytes.is_some_and(|bytes| bytes.contains(&0) || str::from_utf8(&bytes).is_err())
 }
 
