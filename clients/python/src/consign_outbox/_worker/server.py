@@ -1,7 +1,7 @@
 """The HTTP server for the child's pushes.
 
 It has one thread for each connection, because consign limits the concurrency. It reads only the HTTP/1.1
-that consign sends, which takes a fraction of the time of `http.server`.
+that consign sends, because a push takes three times the CPU time with `http.server` or h11 (decision 0020).
 """
 
 import base64
