@@ -3,13 +3,9 @@
 //!
 //! A broker implements [`Connector`], and wraps its own [`Destination`] and [`Source`] in [`CustomDestination`]
 //! and [`CustomSource`]. Each call then costs one allocation.
-//!
-//! The boxes are in [`AssertUnwindSafe`], and sources and receipts must be `Sync`, so that the public enums
-//! that hold them keep their auto traits.
 
 use std::fmt;
 use std::num::NonZeroU16;
-use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -54,12 +50,12 @@ pub trait Connector: Send + Sync + 'static {
 
 /// Any [`Connector`]. Clones share it.
 #[derive(Clone)]
-pub struct CustomBroker(Arc<AssertUnwindSafe<Box<dyn Connector>>>);
+pub struct CustomBroker(Arc<dyn Connector>);
 
 impl CustomBroker {
     /// Wraps a connector.
     pub fn new(connector: impl Connector) -> Self {
-        Self(Arc::new(AssertUnwindSafe(Box::new(connector))))
+        Self(Arc::new(connector))
     }
 
     /// Returns a broker that only publishes, to `destination`. That destination does not know the relay's
@@ -70,7 +66,7 @@ impl CustomBroker {
 
     /// Returns the wrapped connector.
     pub fn connector(&self) -> &dyn Connector {
-        &*self.0.0
+        &*self.0
     }
 }
 
@@ -114,17 +110,14 @@ impl<D: Destination> Destination for WithDeadline<D> {
 
 /// Any [`Destination`].
 pub struct CustomDestination {
-    destination: AssertUnwindSafe<Box<dyn DynDestination>>,
-    binding_failure: AssertUnwindSafe<Box<dyn Fn() -> Option<String> + Send + Sync>>,
+    destination: Box<dyn DynDestination>,
+    binding_failure: Box<dyn Fn() -> Option<String> + Send + Sync>,
 }
 
 impl CustomDestination {
     /// Wraps a destination, which must return from each publish by its deadline.
     pub fn new(destination: impl Destination + 'static) -> Self {
-        Self {
-            destination: AssertUnwindSafe(Box::new(Adapter(destination))),
-            binding_failure: AssertUnwindSafe(Box::new(|| None)),
-        }
+        Self { destination: Box::new(Adapter(destination)), binding_failure: Box::new(|| None) }
     }
 
     /// Sets the function that returns why a configured queue may be missing messages that the destination confirms.
@@ -133,27 +126,27 @@ impl CustomDestination {
         self,
         read: impl Fn() -> Option<String> + Send + Sync + 'static,
     ) -> Self {
-        Self { binding_failure: AssertUnwindSafe(Box::new(read)), ..self }
+        Self { binding_failure: Box::new(read), ..self }
     }
 
     /// Returns why a configured queue may be missing messages that the destination confirms.
     pub fn binding_failure(&self) -> Option<String> {
-        (self.binding_failure.0)()
+        (self.binding_failure)()
     }
 }
 
 /// Any [`Source`].
-pub struct CustomSource(AssertUnwindSafe<Box<dyn DynSource>>);
+pub struct CustomSource(Box<dyn DynSource>);
 
 impl CustomSource {
     /// Wraps a source.
     pub fn new(source: impl Source<Receipt: Sync> + Sync + 'static) -> Self {
-        Self(AssertUnwindSafe(Box::new(Adapter(source))))
+        Self(Box::new(Adapter(source)))
     }
 }
 
 /// The receipt of a delivery from a [`CustomSource`].
-pub struct CustomReceipt(AssertUnwindSafe<Box<dyn DynReceipt>>);
+pub struct CustomReceipt(Box<dyn DynReceipt>);
 
 /// Implements the `Dyn` traits. The traits of `consign-core` return `impl Future`, so they cannot be boxed.
 struct Adapter<T>(T);
@@ -242,7 +235,7 @@ impl<S: Source<Receipt: Sync> + Sync + 'static> DynSource for Adapter<S> {
     fn next(&mut self) -> Boxed<'_, Option<Delivery<CustomReceipt>>> {
         Box::pin(async {
             let Delivery { message, receipt } = self.0.next().await?;
-            Some(Delivery { message, receipt: CustomReceipt(AssertUnwindSafe(Box::new(Adapter(receipt)))) })
+            Some(Delivery { message, receipt: CustomReceipt(Box::new(Adapter(receipt))) })
         })
     }
 
@@ -291,7 +284,7 @@ impl Source for CustomSource {
     }
 
     async fn close(self) {
-        self.0.0.close().await;
+        self.0.close().await;
     }
 }
 
@@ -337,15 +330,15 @@ impl<R: Receipt + Sync + 'static> DynReceipt for Adapter<R> {
 
 impl Receipt for CustomReceipt {
     async fn ack(self, permit: AckPermit) -> Result<(), ReceiptLost> {
-        self.0.0.ack(permit).await
+        self.0.ack(permit).await
     }
 
     async fn retry(self, delay: Duration) -> Result<(), ReceiptLost> {
-        self.0.0.retry(delay).await
+        self.0.retry(delay).await
     }
 
     async fn put_aside(self, permit: AckPermit) -> Result<(), ReceiptLost> {
-        self.0.0.put_aside(permit).await
+        self.0.put_aside(permit).await
     }
 
     fn stays_with_broker(&self) -> bool {
