@@ -16,7 +16,6 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b
 /// The percent-decoded parts of `scheme://user:password@host:port,host:port/path?key=value`.
 ///
 /// It does not implement `Debug`, because it holds the password.
-#[non_exhaustive]
 pub struct Parts {
     /// In lower case.
     pub scheme: String,

@@ -15,7 +15,6 @@ pub const QUEUE_FILE_FIX: &str = "set path to an existing queue file or a new fi
 
 /// A queue file and the queues that it must have.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Administration {
     pub path: PathBuf,
     /// The name of each queue, and the topics that are bound to it.

@@ -19,7 +19,6 @@ const DELETE_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// A cluster, and the topics and groups that it must have.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Administration {
     pub admin: Admin,
     pub topology: Topology,

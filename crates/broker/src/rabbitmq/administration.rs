@@ -16,7 +16,6 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A broker, the topology that it must have, and how that topology is used.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Administration {
     pub connect: ConnectOptions,
     pub topology: Topology,

@@ -20,13 +20,14 @@ use crate::admin::{BrokerAdmin, GroupOffsets, Inspector, Lookup, Request};
 
 /// A cluster, and the topics and groups that it must have.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Administration {
     /// The client, or `None` if no name server is known. A proxy alone cannot be administrated.
     pub admin: Option<Admin>,
     pub topology: Topology,
-    path: Option<PublishPath>,
-    external_groups: Vec<String>,
+    /// Makes the checks test the connection that publishes use, and omit the rules that do not apply to its protocol.
+    pub path: Option<PublishPath>,
+    /// The groups that external consumers read, for which the checks give other advice.
+    pub external_groups: Vec<String>,
 }
 
 /// How a destination reaches its brokers.
@@ -34,16 +35,6 @@ pub struct Administration {
 pub enum PublishPath {
     Proxy(Box<Options>),
     Classic(KeyPlacement),
-}
-
-/// Makes the checks test the connection that publishes use, and omit the rules that do not apply to its protocol.
-pub fn with_publish_path(administration: Administration, path: PublishPath) -> Administration {
-    Administration { path: Some(path), ..administration }
-}
-
-/// Names the groups that external consumers read, for which the checks give other advice.
-pub fn with_external_groups(administration: Administration, external_groups: Vec<String>) -> Administration {
-    Administration { external_groups, ..administration }
 }
 
 /// Returns whether the cluster is down or starting.
@@ -82,7 +73,7 @@ impl Administration {
         }
         match &self.admin {
             Some(admin) => {
-                findings.extend(self.topology.check_with_external(admin, &self.external_groups).await);
+                findings.extend(self.topology.check(admin, &self.external_groups).await);
             }
             None => findings.push(without_name_server(name.as_str())),
         }

@@ -223,16 +223,9 @@ impl Topology {
 
     /// Compares the topology with every master, without changing anything. Also checks durability, the broker
     /// version, automatic group creation, transaction check settings and the groups' start offsets.
-    pub async fn check(&self, admin: &Admin) -> Vec<Finding> {
-        self.check_with_external(admin, &[]).await
-    }
-
-    /// Like [`Self::check`], with other advice for the missing groups that external consumers read.
-    pub(super) async fn check_with_external(
-        &self,
-        admin: &Admin,
-        external_groups: &[String],
-    ) -> Vec<Finding> {
+    ///
+    /// A missing group gets other advice if it is among the `external_groups`, which external consumers read.
+    pub async fn check(&self, admin: &Admin, external_groups: &[String]) -> Vec<Finding> {
         let mut findings = Vec::new();
         let masters = match admin.masters().await {
             Ok(masters) => masters,

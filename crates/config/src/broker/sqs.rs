@@ -13,7 +13,6 @@ mod open;
 
 /// The queues and topics of an AWS account.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct AwsConfig {
     pub broker: AwsBroker,
 }

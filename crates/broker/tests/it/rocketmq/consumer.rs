@@ -259,7 +259,7 @@ async fn a_message_beyond_its_groups_attempts_goes_to_the_dead_letter_topic() {
     let group = Group { name: world.group.clone(), ordered: false, retries: 1, subscriptions: Vec::new() };
     let topology = Topology { groups: vec![group], ..Topology::default() };
     let reported = async || {
-        let findings = topology.check(admin).await;
+        let findings = topology.check(admin, &[]).await;
         findings.into_iter().find(|finding| finding.code == "group-dead-letters").map(|finding| finding.text)
     };
     let found = reported().await;

@@ -101,7 +101,7 @@ async fn a_producer_clock_that_is_behind_is_reported_until_it_is_corrected() {
         drop(producer.send_half(message, Instant::now() + PUBLISH_WAIT).await.unwrap());
     };
     let reported = async || {
-        let findings = topology.check(&fixture.admin).await;
+        let findings = topology.check(&fixture.admin, &[]).await;
         findings.into_iter().any(|finding| finding.code == "producer-clock")
     };
 

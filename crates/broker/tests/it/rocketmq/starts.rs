@@ -81,7 +81,12 @@ async fn used_topic() -> (Fixture, SourceOptions, Topology) {
 }
 
 async fn find_fix(topology: &Topology, admin: &Admin, code: &str) -> Option<String> {
-    topology.check(admin).await.into_iter().find(|finding| finding.code == code).map(|finding| finding.fix)
+    topology
+        .check(admin, &[])
+        .await
+        .into_iter()
+        .find(|finding| finding.code == code)
+        .map(|finding| finding.fix)
 }
 
 #[tokio::test]

@@ -58,7 +58,7 @@ fn problems(topology: &Topology, findings: &[Finding]) -> Vec<(&'static str, Sev
 async fn check_routed(topology: &Topology, admin: &Admin) -> Vec<Finding> {
     let start = Instant::now();
     loop {
-        let findings = topology.check(admin).await;
+        let findings = topology.check(admin, &[]).await;
         if findings.iter().all(|finding| finding.code != "topic-not-routed") {
             return findings;
         }
@@ -73,7 +73,7 @@ async fn missing_topics_and_groups_are_reported_and_created_once() {
     let admin = admin();
     let topology = topology();
 
-    let before = topology.check(&admin).await;
+    let before = topology.check(&admin, &[]).await;
     let first = topology.apply(&admin).await.unwrap();
     let second = topology.apply(&admin).await.unwrap();
     let after = check_routed(&topology, &admin).await;
@@ -182,8 +182,8 @@ async fn the_check_back_budget_is_read_from_the_broker() {
         ..Topology::default()
     };
 
-    let short = transactions(Duration::from_nanos(1)).check(&admin).await;
-    let long = transactions(Duration::from_hours(1_000_000)).check(&admin).await;
+    let short = transactions(Duration::from_nanos(1)).check(&admin, &[]).await;
+    let long = transactions(Duration::from_hours(1_000_000)).check(&admin, &[]).await;
 
     let codes = |findings: &[Finding]| {
         let mut codes: Vec<_> = findings.iter().map(|finding| finding.code).collect();
@@ -199,7 +199,7 @@ async fn an_unreachable_cluster_is_one_finding() {
     let address = format!("127.0.0.1:{}", consign_testkit::servers::closed_port());
     let unreachable = Admin::new(AdminOptions::new(&address).unwrap());
 
-    let findings = topology().check(&unreachable).await;
+    let findings = topology().check(&unreachable, &[]).await;
     let error = topology().apply(&unreachable).await.unwrap_err();
 
     let found: Vec<_> = findings.iter().map(|finding| (finding.code, finding.severity)).collect();

@@ -10,7 +10,7 @@ use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector, LoginAnswer};
 use consign_broker::custom::CustomBroker;
 use consign_broker::envelope::WireMessage;
-use consign_broker::rocketmq::administration::{PublishPath, with_external_groups, with_publish_path};
+use consign_broker::rocketmq::administration::PublishPath;
 use consign_broker::rocketmq::dead_topic::DeadTopicCounter;
 use consign_broker::rocketmq::destination::classic::{ClassicConnector, KeyMoves, KeyPlacement};
 use consign_broker::rocketmq::destination::{preview as preview_rocketmq, preview_classic};
@@ -48,12 +48,13 @@ impl RocketMqConfig {
         } else {
             PublishPath::Proxy(Box::new(connect_options(self)?))
         };
-        let cluster = Administration::new(lookup_admin(self)?, topology(at.config, at.name, self));
         let external = at.config.consumers.iter().filter(|it| it.is_external() && it.source == *at.name);
-        Ok(with_external_groups(
-            with_publish_path(cluster, path),
-            external.map(|it| it.queue.clone()).collect(),
-        ))
+        Ok(Administration {
+            admin: lookup_admin(self)?,
+            topology: topology(at.config, at.name, self),
+            path: Some(path),
+            external_groups: external.map(|it| it.queue.clone()).collect(),
+        })
     }
 }
 
