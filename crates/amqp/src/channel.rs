@@ -173,21 +173,6 @@ impl Channel {
             .map(drop)
     }
 
-    /// Removes a binding between exchanges. Succeeds if the binding does not exist.
-    pub async fn exchange_unbind(
-        &self,
-        destination: &str,
-        source: &str,
-        routing_key: &str,
-        arguments: &FieldTable,
-    ) -> Result<(), ChannelError> {
-        let names = [("destination", destination), ("source", source), ("routing_key", routing_key)];
-        let expects = &[method::EXCHANGE_UNBIND_OK];
-        self.call_method(method::EXCHANGE_UNBIND, &names, Some(&[WANT_REPLY]), Some(arguments), expects)
-            .await
-            .map(drop)
-    }
-
     /// Declares a queue; fails with 406 if it exists and differs. An empty name lets the broker choose.
     pub async fn queue_declare(
         &self,

@@ -53,8 +53,6 @@ method_ids! {
     EXCHANGE_DELETE_OK = 40, 21;
     EXCHANGE_BIND = 40, 30;
     EXCHANGE_BIND_OK = 40, 31;
-    EXCHANGE_UNBIND = 40, 40;
-    EXCHANGE_UNBIND_OK = 40, 51;
     QUEUE_DECLARE = 50, 10;
     QUEUE_DECLARE_OK = 50, 11;
     QUEUE_BIND = 50, 20;
@@ -171,11 +169,7 @@ impl ServerMethod {
             60 => Self::decode_basic(id, reader),
             _ if matches!(
                 id,
-                EXCHANGE_DECLARE_OK
-                    | EXCHANGE_DELETE_OK
-                    | EXCHANGE_BIND_OK
-                    | EXCHANGE_UNBIND_OK
-                    | CONFIRM_SELECT_OK
+                EXCHANGE_DECLARE_OK | EXCHANGE_DELETE_OK | EXCHANGE_BIND_OK | CONFIRM_SELECT_OK
             ) =>
             {
                 Ok(Self::Done(id))

@@ -158,12 +158,8 @@ impl Provider {
         *self.credentials.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(credentials);
     }
 
-    /// Tests the connection to the provider's host and its lookup host, without sending a request.
-    pub async fn reach(&self, timeout: Duration) -> Result<(), String> {
-        self.probe(timeout).await.map(drop)
-    }
-
-    /// Like [`Self::reach`], but describes what was reached, and through which proxy.
+    /// Tests the connection to the provider's host and its lookup host, without sending a request. Describes what was
+    /// reached, and through which proxy.
     pub async fn probe(&self, timeout: Duration) -> Result<String, String> {
         let connect = async |host: &Host| {
             host.connect(Instant::now() + timeout, Keepalive::System).await.map_err(|it| it.to_string())

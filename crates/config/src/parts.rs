@@ -21,7 +21,6 @@ pub mod running;
 pub mod service;
 pub mod store;
 
-pub use crate::broker::embedded::open::{QUEUE_FILE, open_file, open_queues};
 pub use crate::broker::rabbitmq::connect_options;
 pub use crate::broker::rocketmq::connect as rocketmq;
 pub use filter::AnyFilter;
@@ -88,11 +87,6 @@ impl Broker {
     /// Returns the clients for the HTTP destinations.
     pub const fn providers(&self) -> &Providers {
         &self.providers
-    }
-
-    /// Returns the brokers by name.
-    pub const fn destinations(&self) -> &BTreeMap<DestinationName, Arc<AnyDestination>> {
-        &self.destinations
     }
 
     /// Describes the queue that `consumer` reads. Fails for an external consumer.

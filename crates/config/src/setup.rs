@@ -2,8 +2,6 @@
 //!
 //! This is `[setup]` with `on_start`, for examples, tests and trials. Every step can be repeated.
 
-use std::path::Path;
-
 use anyhow::Context;
 use consign_core::ports::StoreError;
 use consign_store::{Rebuilds, postgres};
@@ -12,14 +10,7 @@ use sqlx::mysql::MySqlConnection;
 
 use crate::parsing::text;
 use crate::parts::store::schema::MigrationPlan;
-use crate::{Config, ConnectionUrl, Database, Environment, parts};
-
-/// Migrates the database of the config at `file`.
-pub async fn migrate(file: &Path) -> anyhow::Result<()> {
-    let config = Config::load(file, &Environment::of_process())?;
-    parts::open_store(&config).await?.migrate(&config).await?;
-    Ok(())
-}
+use crate::{Config, ConnectionUrl, Database, parts};
 
 /// Creates the database, the business tables of `setup.sql_file`, consign's tables and the topology.
 pub async fn set_up(config: &Config) -> anyhow::Result<()> {

@@ -10,11 +10,6 @@ use crate::{At, Config};
 
 pub mod publish_path;
 
-/// Checks of a RabbitMQ destination that need no connection to the broker.
-pub mod rabbitmq {
-    pub use crate::broker::rabbitmq::{errors, timeout_in_milliseconds};
-}
-
 /// Compares every destination with the config.
 pub async fn check(config: &Config) -> anyhow::Result<Vec<Finding>> {
     let mut findings = crate::section::order::findings(config);

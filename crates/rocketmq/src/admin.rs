@@ -66,11 +66,10 @@ mod request {
     pub const DELETE_GROUP: i32 = 207;
     pub const DELETE_TOPIC_IN_BROKER: i32 = 215;
     pub const DELETE_TOPIC_IN_NAME_SERVER: i32 = 216;
-    pub const RESUME_CHECK_HALF_MESSAGE: i32 = 323;
     pub const GET_TOPIC_CONFIG: i32 = 351;
 
     /// A repeat of these requests could move a running group back, or store a message twice.
-    pub const UNREPEATABLE: [i32; 2] = [UPDATE_CONSUMER_OFFSET, RESUME_CHECK_HALF_MESSAGE];
+    pub const UNREPEATABLE: [i32; 1] = [UPDATE_CONSUMER_OFFSET];
 }
 
 /// Response codes that need special handling.

@@ -150,7 +150,6 @@ async fn declarations_differ_with_406_and_bindings_route() {
         );
         fetched.handle.nack(true).unwrap();
         channel.queue_unbind(&queue, &inner, "#.paid", &none).await.unwrap();
-        channel.exchange_unbind(&inner, &outer, "order.#", &none).await.unwrap();
         assert!(matches!(publisher.publish(publication, far()).await, Verdict::Returned { code: 312, .. }));
         // A nack has no reply, so poll until the message is back in the queue.
         ready_becomes(&channel, &queue, 1).await;

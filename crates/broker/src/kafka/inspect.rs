@@ -117,11 +117,6 @@ impl Admin {
     }
 
     /// Returns the names of all topics that this user may describe.
-    pub async fn topic_names(&self) -> Result<Vec<String>, KafkaError> {
-        Ok(self.list_topics().await?)
-    }
-
-    /// Like [`Self::topic_names`], but describes a failure as a finding.
     pub(super) async fn list_topics(&self) -> Result<Vec<String>, Finding> {
         let names = |session: &AdminSession| {
             Ok(session.metadata(None)?.topics().iter().map(|it| it.name().to_owned()).collect())

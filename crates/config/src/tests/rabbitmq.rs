@@ -45,7 +45,7 @@ mod declarations {
     use consign_broker::rabbitmq::{FieldTable, FieldValue, QueueKind};
 
     use super::*;
-    use crate::topology::rabbitmq::errors;
+    use crate::broker::rabbitmq::errors;
 
     fn rejections(keys: &str) -> Vec<String> {
         let text = format!("{LEAST}[destination.points]\ntype = \"rabbitmq\"\n{keys}");

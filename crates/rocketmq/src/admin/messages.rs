@@ -116,13 +116,6 @@ impl Admin {
         copies.retain(|copy| copy.message_id() == Some(message_id) && copy.topic == topic);
         Ok(copies)
     }
-
-    /// Makes the broker at `address` restart the status checks of a discarded half message. `copy_id` is
-    /// [`StoredMessage::copy_id`]. The discarded copy is not removed.
-    pub async fn resume_checks(&self, address: &str, copy_id: &str) -> Result<(), AdminError> {
-        let request = RemotingCommand::request(request::RESUME_CHECK_HALF_MESSAGE).with("msgId", copy_id);
-        self.call(address, "to resume the checks of a half message", request).await.map(drop)
-    }
 }
 
 fn decode_messages(

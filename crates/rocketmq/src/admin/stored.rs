@@ -150,11 +150,6 @@ impl StoredMessage {
         self.property("KEYS").unwrap_or_default().split(' ').filter(|key| !key.is_empty())
     }
 
-    /// Returns a half message's producer group. For a message sent through a proxy, this is the topic name.
-    pub fn producer_group(&self) -> Option<&str> {
-        self.property("PGROUP")
-    }
-
     /// Returns the number of status checks that the broker has made for this half message.
     pub fn checks(&self) -> u32 {
         self.property("TRANSACTION_CHECK_TIMES").and_then(|times| times.parse().ok()).unwrap_or(0)

@@ -130,7 +130,7 @@ async fn a_message_is_found_by_its_id_and_pulled_from_its_queue() {
 
 #[tokio::test]
 #[ignore = "needs RocketMQ"]
-async fn a_discarded_half_message_is_found_and_its_checks_can_be_resumed() {
+async fn a_discarded_half_message_is_found_only_in_the_system_topic() {
     let admin = admin();
     let broker = master(&admin).await;
     let topic = unique("half");
@@ -139,26 +139,17 @@ async fn a_discarded_half_message_is_found_and_its_checks_can_be_resumed() {
 
     send_expired_half(&broker, &topic, &id, b"order 1").await;
 
-    let discarded = |wanted: usize| {
-        let admin = &admin;
-        let broker = &broker;
-        let id = &id;
-        async move || {
-            let copies = admin.copies(broker, DISCARDED_TOPIC, id).await.unwrap();
-            Some(copies).filter(|copies| copies.len() == wanted)
-        }
+    let discarded = async || {
+        let copies = admin.copies(&broker, DISCARDED_TOPIC, &id).await.unwrap();
+        Some(copies).filter(|copies| copies.len() == 1)
     };
-    let copies = eventually("the discarded message", discarded(1)).await;
+    let copies = eventually("the discarded message", discarded).await;
     assert_eq!(copies[0].topic, DISCARDED_TOPIC);
     assert_eq!(copies[0].real_topic(), Some(topic.as_str()));
-    assert_eq!(copies[0].producer_group(), Some(topic.as_str()));
     assert_eq!(copies[0].property("colour"), Some("red"));
     assert_eq!(&copies[0].body[..], b"order 1");
     assert_eq!(admin.copies(&broker, &topic, &id).await.unwrap(), [], "a discarded message is not visible");
 
-    // The message is still expired, so it is discarded again. That proves that its checks were resumed.
-    admin.resume_checks(&broker, &copies[0].copy_id()).await.unwrap();
-    eventually("the discarded message again", discarded(2)).await;
     admin.delete_topic(&topic).await.unwrap();
 }
 

@@ -5,7 +5,7 @@ use consign_amqp::{ConnectOptions, QueueStatus};
 use super::broker::{
     BrokerAnswer, BrokerRefusal, DeclarationMatch, TopologyClient, compare_refusal, unreachable,
 };
-use super::{ACCESS_REFUSED, RESOURCE_LOCKED, TopologyError};
+use super::{ACCESS_REFUSED, RESOURCE_LOCKED};
 use crate::admin::QueueRefusal;
 
 /// Queries the status of queues over its own persistent connection.
@@ -20,12 +20,7 @@ impl QueueCounter {
         Self { connect: ConnectOptions { connection_name: Some(name.into()), ..connect }, broker: None }
     }
 
-    /// Returns a queue's status, or `None` if it is missing or inaccessible. Fails if the broker is down.
-    pub async fn count(&mut self, queue: &str) -> Result<Option<QueueStatus>, TopologyError> {
-        Ok(self.request_status(queue).await?.ok())
-    }
-
-    /// Like [`Self::count`], but returns `None` only for a missing queue, and fails for an inaccessible one.
+    /// Returns a queue's status, or `None` if it is missing. Fails if it is inaccessible, or the broker is down.
     pub(crate) async fn read_status(&mut self, queue: &str) -> anyhow::Result<Option<QueueStatus>> {
         Ok(interpret(self.request_status(queue).await?)?)
     }

@@ -268,5 +268,4 @@ async fn the_depth_of_an_inaccessible_queue_is_an_error() {
     let error = counter.read_depth(&name).await.unwrap_err();
 
     assert!(is_queue_denied(&error) && error.to_string().contains("RESOURCE_LOCKED"), "{error}");
-    assert_eq!(counter.count(&name).await, Ok(None));
 }

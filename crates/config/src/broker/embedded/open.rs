@@ -42,7 +42,7 @@ impl BrokerConfig for EmbeddedConfig {
     }
 
     fn open<'a>(&'a self, _: At<'a>) -> Work<'a, Option<AnyBroker>> {
-        Box::pin(async { Ok(Some(AnyBroker::Embedded(open_file(self).await?))) })
+        Box::pin(async { Ok(Some(AnyBroker::Embedded(self.to_administration().open_file().await?))) })
     }
 
     fn create_admin(&self, _: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
@@ -107,19 +107,6 @@ impl BrokerConfig for EmbeddedConfig {
         let declared = self.queues.iter().filter(|it| it.name == queue);
         declared.flat_map(|it| &it.bindings).map(String::as_str).collect()
     }
-}
-
-/// The suggested fix for a queue file that cannot be opened.
-pub const QUEUE_FILE: &str = embedded::QUEUE_FILE_FIX;
-
-/// Opens a queue file and declares its queues.
-pub async fn open_file(config: &EmbeddedConfig) -> anyhow::Result<embedded::Queue> {
-    config.to_administration().open_file().await
-}
-
-/// Like [`open_file`], but the error does not include the suggested fix.
-pub async fn open_queues(config: &EmbeddedConfig) -> Result<embedded::Queue, embedded::QueueError> {
-    config.to_administration().open_queues().await
 }
 
 /// Matches like the embedded queue: exactly, or by the prefix before a trailing `*`.

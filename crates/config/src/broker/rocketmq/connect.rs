@@ -6,10 +6,9 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use consign::clock::ProcessClock;
 use consign_broker::rocketmq::{
-    Admin, AdminOptions, DestinationOptions, MessageType, RocketMqDestination, RocketMqHalves,
-    RocketMqSource, SourceOptions, Topology, Transactions,
+    Admin, AdminOptions, DestinationOptions, MessageType, RocketMqHalves, SourceOptions, Topology,
+    Transactions,
 };
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
@@ -17,7 +16,7 @@ use consign_rocketmq::{Credentials, Options};
 
 use super::TIMEOUT_MAX;
 use crate::section::order::OrderPromise;
-use crate::{Config, ConsumerConfig, GroupConfig, RocketMqConfig, TransactionConfig};
+use crate::{Config, GroupConfig, RocketMqConfig, TransactionConfig};
 
 /// Returns the client options for a cluster.
 pub fn connect_options(config: &RocketMqConfig) -> anyhow::Result<Options> {
@@ -45,16 +44,6 @@ fn credentials(config: &RocketMqConfig) -> Option<Credentials> {
     Some(Credentials { access_key: user.clone(), secret_key: secret.for_client() })
 }
 
-/// Starts a producer for the relay. An unavailable proxy is not an error.
-pub async fn destination(
-    source: String,
-    config: &RocketMqConfig,
-    clock: ProcessClock,
-) -> anyhow::Result<RocketMqDestination> {
-    let options = DestinationOptions { source: source.into(), ..destination_options(config)? };
-    Ok(RocketMqDestination::start(options, clock.origin()).await?)
-}
-
 pub(super) fn destination_options(config: &RocketMqConfig) -> anyhow::Result<DestinationOptions> {
     let mut options = DestinationOptions::new(connect_options(config)?);
     let relayed = config.topics.iter().filter(|topic| config.may_send_to(topic));
@@ -65,14 +54,6 @@ pub(super) fn destination_options(config: &RocketMqConfig) -> anyhow::Result<Des
     options.message_ids = config.message_ids;
     options.body_bytes_max = config.message_bytes_max.unwrap_or(options.body_bytes_max);
     Ok(options)
-}
-
-/// Joins the consumer's group. Fails if the group has members with a different subscription.
-pub async fn source(config: &RocketMqConfig, consumer: &ConsumerConfig) -> anyhow::Result<RocketMqSource> {
-    let group = config.group(&consumer.queue).context("the consumer's group is not in the config")?;
-    let prefetch = consumer.prefetch.try_into()?;
-    let options = SourceOptions { prefetch, ..source_options(&connect_options(config)?, group) };
-    Ok(RocketMqSource::join(options, admin(config)?.as_ref()).await?)
 }
 
 pub(super) fn source_options(connect: &Options, group: &GroupConfig) -> SourceOptions {

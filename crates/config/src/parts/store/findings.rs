@@ -19,11 +19,6 @@ use crate::{Config, OutboxConfig};
 pub type OutboxFinding = (Option<String>, Finding);
 
 impl Store {
-    /// Returns the `doctor` findings for the databases and tables.
-    pub async fn findings(&self, config: &Config) -> anyhow::Result<Vec<Finding>> {
-        Ok(findings_by_outbox(self, config).await?.into_iter().map(|(_, finding)| finding).collect())
-    }
-
     /// Warns of tables that everyone, or the role of a public API, may read or change.
     pub async fn grant_findings(&self, config: &Config) -> anyhow::Result<Vec<Finding>> {
         let mut in_home = vec![Identifier::table(&config.inbox.table)?];
@@ -141,8 +136,8 @@ impl Store {
     }
 }
 
-/// Like [`Store::findings`], and says which outbox each finding is about. With several outboxes, one that cannot be
-/// read gets an error, and the others are still checked.
+/// Returns the `doctor` findings for the databases and tables. With several outboxes, one that cannot be read
+/// gets an error, and the others are still checked.
 pub async fn findings_by_outbox(store: &Store, config: &Config) -> anyhow::Result<Vec<OutboxFinding>> {
     let mut general = store.server_findings(config).await;
     let is_untested_engine = general.iter().any(|finding| finding.code == "server-untested");

@@ -20,29 +20,11 @@ use crate::outbox::PayloadType;
 type DatabaseName = Option<String>;
 
 impl Store {
-    /// Returns the pending migration statements for each database, starting with the one in `[store]`.
-    pub async fn plan(&self, config: &Config) -> anyhow::Result<BTreeMap<DatabaseName, Vec<String>>> {
-        let statements =
-            |migration: Migration| migration.steps.into_iter().map(|step| step.statement).collect();
-        let migrations = self.migrations(config).await?;
-        Ok(migrations.into_iter().map(|(database, migration)| (database, statements(migration))).collect())
-    }
-
-    /// Like [`Self::plan`], with notes for the operator.
-    pub async fn migrations(&self, config: &Config) -> anyhow::Result<BTreeMap<DatabaseName, Migration>> {
-        Ok(merge(self.plan_parts(config).await?.into_all()?))
-    }
-
     /// Creates or extends the tables that the config needs. Returns the executed statements.
     pub async fn migrate(&self, config: &Config) -> anyhow::Result<Vec<String>> {
-        self.migrate_with(config, Rebuilds::Allowed).await
-    }
-
-    /// Like [`Self::migrate`]. `rebuilds` controls statements that rebuild a table or block writes to it.
-    pub async fn migrate_with(&self, config: &Config, rebuilds: Rebuilds) -> anyhow::Result<Vec<String>> {
         let mut statements = Vec::new();
         for part in self.parts(config)? {
-            statements.extend(part.apply(rebuilds).await?);
+            statements.extend(part.apply(Rebuilds::Allowed).await?);
         }
         Ok(statements)
     }
@@ -146,7 +128,8 @@ impl MigrationPlan {
             .collect()
     }
 
-    /// Like [`Store::migrations`], for the parts that could be planned.
+    /// Returns the pending migration of each database, starting with the one in `[store]`. It omits the parts that
+    /// could not be planned.
     pub fn migrations(&self) -> BTreeMap<DatabaseName, Migration> {
         merge(self.0.iter().filter_map(|(part, planned)| Some((part, planned.as_ref().ok()?.clone()))))
     }

@@ -83,7 +83,6 @@ fn a_discarded_half_message_has_its_id_topic_and_check_count() {
     assert_eq!(message.topic, DISCARDED);
     assert_eq!(message.message_id(), Some("01AB"));
     assert_eq!(message.real_topic(), Some("points"));
-    assert_eq!(message.producer_group(), Some("points"));
     assert_eq!(message.checks(), 5);
     assert_eq!(message.keys().collect::<Vec<_>>(), ["k1", "k2"]);
     assert_eq!(message.user_properties().collect::<Vec<_>>(), [("colour", "red")]);
