@@ -26,7 +26,7 @@ fn the_commands_page_matches_the_definitions_of_the_commands() {
 
 #[test]
 fn the_list_of_config_keys_is_current() {
-    check_list("config.txt", consign_config::parsing::reference::key_paths());
+    check_list("config.txt", consign_config::key_paths());
 }
 
 #[test]

@@ -26,14 +26,14 @@ use consign_core::route::{DestinationName, RouteTable};
 #[macro_use]
 mod raw;
 
-pub mod broker;
+mod broker;
 mod checker;
-pub mod connection;
-pub mod consumer;
+mod connection;
+mod consumer;
 #[cfg(test)]
 mod fuzz;
-pub mod outbox;
-pub mod parsing;
+mod outbox;
+mod parsing;
 pub mod parts;
 pub mod reconcile;
 mod schema;
@@ -50,18 +50,20 @@ pub use broker::embedded::EmbeddedConfig;
 pub use broker::kafka::KafkaConfig;
 pub use broker::rabbitmq::RabbitMqConfig;
 pub use broker::rocketmq::{GroupConfig, RocketMqConfig};
+pub use broker::route_target::{RouteTarget, route_targets};
 pub use broker::{At, BrokerConfig, DestinationConfig, NeededSetting, Reach, Reads};
 pub use checker::Environment;
 pub use connection::database::Database;
 pub use connection::secret::Secret;
 pub use connection::server::Tls;
 pub use connection::tls::TlsFiles;
+pub use consumer::applied::Applied;
 pub use consumer::{ConsumerConfig, OnConflict, unhandled_name};
 pub use outbox::OutboxConfig;
+pub use outbox::source::has_tag_column;
 pub use parsing::editor::json_schema;
 pub use parsing::problem::{ConfigError, Place, Problem};
-#[doc(hidden)]
-pub use parsing::reference::reference_tables;
+pub use parsing::reference::{key_paths, reference_tables};
 pub use raw::LISTEN;
 pub use section::attempts::AttemptConfig;
 pub use section::dashboard::{DashboardConfig, Permission, ProxyConfig, PublicUrl, Token};

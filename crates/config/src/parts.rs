@@ -25,7 +25,6 @@ pub use crate::broker::rabbitmq::connect_options;
 pub use crate::broker::rocketmq::connect as rocketmq;
 pub use filter::AnyFilter;
 pub use providers::Providers;
-pub use service::{consumer_settings, relay_options};
 pub use store::{
     Reach, Store, inbox_to_look, missing_schema, of_half, open_store, open_store_to, open_to_look,
     outbox_as_relayed, outbox_to_look,

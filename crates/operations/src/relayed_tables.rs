@@ -13,8 +13,7 @@ mod worker;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_config::broker::route_target::{RouteTarget, route_targets};
-use consign_config::{Config, OutboxConfig};
+use consign_config::{Config, OutboxConfig, RouteTarget, route_targets};
 use consign_core::ports::StoreError;
 use consign_store::Database;
 use consign_store::mapping::Identifier;

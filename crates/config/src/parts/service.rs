@@ -25,7 +25,6 @@ use crate::{Config, ConsumerConfig, OnConflict, OutboxConfig, RelayConfig};
 impl Broker {
     /// Describes a service that relays `outboxes`, which are all of [`Store::outboxes`] or none. With an
     /// `inbox`, the service also runs [`Config::own_consumers`].
-    #[doc(hidden)]
     pub fn describe_service(
         &self,
         config: &Config,
@@ -112,7 +111,6 @@ pub fn push_cutoff(store: &Store, consumer: &str, outbox: &OutboxConfig, table: 
 }
 
 /// Returns the resolved settings of the relay of `outbox`.
-#[doc(hidden)]
 pub fn relay_options(config: &Config, outbox: &OutboxConfig) -> RelayOptions {
     let RelayConfig { name, settings, exclusive, partitions, partition_lease, .. } = &config.relay;
     let mode = RelayMode::select(settings.order, *exclusive, outbox.append_only.as_ref());
@@ -131,7 +129,6 @@ pub fn relay_options(config: &Config, outbox: &OutboxConfig) -> RelayOptions {
 }
 
 /// Returns the resolved settings of `consumer`.
-#[doc(hidden)]
 pub fn consumer_settings(config: &Config, consumer: &ConsumerConfig) -> ConsumerSettings {
     ConsumerSettings {
         workers: consumer.workers,

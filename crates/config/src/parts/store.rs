@@ -28,7 +28,7 @@ use consign_store::transaction::MarkerKeeping;
 use consign_store::{Database, Inbox, Outbox, TransactionMarkers};
 use futures_util::{StreamExt, stream};
 
-use super::relay_options;
+use super::service::relay_options;
 use crate::{Config, InboxConfig, OutboxConfig, TransactionConfig};
 
 pub mod connect;

@@ -7,7 +7,7 @@ use consign::Consign;
 use consign::relay::{DeadHead, RelaySettings};
 use consign::retention::{AttemptLog, RetentionPeriods};
 use consign::service::Subscription;
-use consign_config::parts::{consumer_settings, relay_options};
+use consign_config::parts::service::{consumer_settings, relay_options};
 use consign_config::{Config, Environment};
 use consign_store::SourceTable;
 use consign_store::mapping::Identifier;

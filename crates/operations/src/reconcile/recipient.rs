@@ -11,8 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_config::Config;
-use consign_config::consumer::applied::Applied;
+use consign_config::{Applied, Config};
 use consign_core::declared::{Bindings, KEY_CHARACTERS_MAX, MessageFormat, push_id};
 use consign_core::delivery::Message;
 use consign_core::effect::key_of;

@@ -1,6 +1,6 @@
 //! The stored form of the record. It keeps what a later version has written and this one does not understand.
 
-use consign_config::broker::route_target::RouteTarget;
+use consign_config::RouteTarget;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use consign_config::broker::route_target::RouteTarget;
+use consign_config::RouteTarget;
 use consign_core::ports::StoreError;
 use consign_store::Outbox;
 use consign_store::operators::entry::{EntrySubject, VersionedEntry};

@@ -13,8 +13,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, bail};
-use consign_config::broker::route_target::RouteTarget;
-use consign_config::{Config, parts};
+use consign_config::{Config, RouteTarget, parts};
 use consign_core::ports::StoreError;
 use consign_operations::relayed_tables::{RelayedTable, describe_targets, qualify_tables};
 use consign_store::driver::failure::is_missing;

@@ -7,7 +7,7 @@
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, DepthCounter, Inspector};
 use consign_broker::embedded;
-use consign_broker::embedded::destination::preview as preview_embedded;
+use consign_broker::embedded::destination::preview;
 use consign_broker::envelope::WireMessage;
 use consign_core::event::Event;
 use consign_core::finding::{Finding, Severity};
@@ -85,7 +85,7 @@ impl BrokerConfig for EmbeddedConfig {
     }
 
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        Ok(preview_embedded(&at.sender(), event, key))
+        Ok(preview(&at.sender(), event, key))
     }
 
     /// Every queue of the file can get the events, whatever their key is.

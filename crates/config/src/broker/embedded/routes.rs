@@ -1,7 +1,7 @@
 //! Compares routes with the bindings of an embedded queue. A binding is exact or a prefix, so the start of a key can
 //! prove a miss although its rest depends on the event.
 
-use consign_broker::embedded::search::read_bindings as read_embedded_bindings;
+use consign_broker::embedded::search::read_bindings;
 use consign_core::finding::Finding;
 use consign_core::route::Rule;
 
@@ -13,7 +13,7 @@ use crate::topology::publish_path::rules_that_need_a_target;
 /// Reports the routes whose keys can match no binding. It reads the file, because another service may have added queues.
 /// That service may also start later, so the findings are only warnings.
 pub(super) async fn find_unbound(broker: &EmbeddedConfig, at: At<'_>) -> anyhow::Result<Vec<Finding>> {
-    let bindings = read_embedded_bindings(&broker.path).await?;
+    let bindings = read_bindings(&broker.path).await?;
     let name = at.name;
     let is_unbound = |rule: &&Rule| {
         let event_type = rule.event_type.replace('*', "{rest}");

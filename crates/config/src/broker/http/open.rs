@@ -9,7 +9,7 @@ use consign::adapters::AnyBroker;
 use consign::effects::Options;
 use consign_broker::admin::BrokerAdmin;
 use consign_broker::envelope::WireMessage;
-use consign_broker::http::request::preview as preview_http;
+use consign_broker::http::request::preview;
 use consign_broker::http::url::path_digest;
 use consign_core::event::Event;
 use consign_core::finding::Finding;
@@ -62,7 +62,7 @@ impl BrokerConfig for Options {
     }
 
     fn preview(&self, at: At<'_>, event: &Event, _: &str) -> Result<WireMessage, String> {
-        preview_http(self, at.name, event)
+        preview(self, at.name, event)
     }
 
     fn route_targets(&self, _: String) -> Vec<RouteTarget> {

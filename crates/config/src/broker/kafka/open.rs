@@ -6,8 +6,8 @@
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector, LoginAnswer};
 use consign_broker::envelope::WireMessage;
-use consign_broker::kafka::admin::try_login as try_kafka_login;
-use consign_broker::kafka::destination::record::preview as preview_kafka;
+use consign_broker::kafka::admin::try_login;
+use consign_broker::kafka::destination::record::preview;
 use consign_broker::kafka::inspect::last_records;
 use consign_broker::kafka::topology::topic_size_limits;
 use consign_broker::kafka::{Admin, Administration, DestinationOptions, Group, Topic, Topology};
@@ -177,12 +177,7 @@ impl BrokerConfig for KafkaConfig {
     }
 
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        preview_kafka(
-            &self.destination_options(at),
-            event,
-            key,
-            self.topic(key).map(|topic| topic.partitions),
-        )
+        preview(&self.destination_options(at), event, key, self.topic(key).map(|topic| topic.partitions))
     }
 
     fn route_targets(&self, key: String) -> Vec<RouteTarget> {
@@ -212,6 +207,6 @@ impl BrokerConfig for KafkaConfig {
     }
 
     fn try_login<'a>(&'a self, _: At<'a>) -> Work<'a, LoginAnswer> {
-        Box::pin(async move { try_kafka_login(self.admin()?).await })
+        Box::pin(async move { try_login(self.admin()?).await })
     }
 }

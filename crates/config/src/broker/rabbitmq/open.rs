@@ -6,8 +6,8 @@
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector, LoginAnswer, QueueRefusal};
 use consign_broker::envelope::WireMessage;
-use consign_broker::rabbitmq::administration::try_login as try_rabbitmq_login;
-use consign_broker::rabbitmq::publisher::preview as preview_rabbitmq;
+use consign_broker::rabbitmq::administration::try_login;
+use consign_broker::rabbitmq::publisher::preview;
 use consign_broker::rabbitmq::resend::{ResendFailure, resend as resend_to_rabbitmq};
 use consign_broker::rabbitmq::{
     Administration, ConnectOptions, DestinationOptions, Queue, QueueKind, Topology,
@@ -168,7 +168,7 @@ impl BrokerConfig for RabbitMqConfig {
 
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         let options = self.destination_options(at).map_err(|error| error.to_string())?;
-        preview_rabbitmq(&options, event, key)
+        preview(&options, event, key)
     }
 
     fn route_targets(&self, key: String) -> Vec<RouteTarget> {
@@ -211,7 +211,7 @@ impl BrokerConfig for RabbitMqConfig {
     }
 
     fn try_login<'a>(&'a self, _: At<'a>) -> Work<'a, LoginAnswer> {
-        Box::pin(async move { try_rabbitmq_login(self.connect()?).await })
+        Box::pin(async move { try_login(self.connect()?).await })
     }
 
     fn subscribed_keys(&self, queue: &str) -> Vec<&str> {

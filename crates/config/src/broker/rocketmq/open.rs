@@ -13,7 +13,7 @@ use consign_broker::envelope::WireMessage;
 use consign_broker::rocketmq::administration::PublishPath;
 use consign_broker::rocketmq::dead_topic::DeadTopicCounter;
 use consign_broker::rocketmq::destination::classic::{ClassicConnector, KeyMoves, KeyPlacement};
-use consign_broker::rocketmq::destination::{preview as preview_rocketmq, preview_classic};
+use consign_broker::rocketmq::destination::{preview, preview_classic};
 use consign_broker::rocketmq::login::{try_classic_login, try_proxy_login};
 use consign_broker::rocketmq::{
     Administration, DestinationOptions, Filter, MessageType, Topic, TopicKind, Topology,
@@ -147,9 +147,9 @@ impl BrokerConfig for RocketMqConfig {
     }
 
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        let preview = if self.is_classic() { preview_classic } else { preview_rocketmq };
+        let build = if self.is_classic() { preview_classic } else { preview };
         let options = self.destination_options(at).map_err(|error| error.to_string())?;
-        preview(&options, event, key)
+        build(&options, event, key)
     }
 
     fn route_targets(&self, key: String) -> Vec<RouteTarget> {

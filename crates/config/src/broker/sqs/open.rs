@@ -5,8 +5,8 @@
 
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector, LoginAnswer};
-use consign_broker::aws::administration::try_login as try_aws_login;
-use consign_broker::aws::destination::preview as preview_aws;
+use consign_broker::aws::administration::try_login;
+use consign_broker::aws::destination::preview;
 use consign_broker::aws::{self, Administration, Service, check_name, is_fifo};
 use consign_broker::custom::CustomBroker;
 use consign_broker::envelope::WireMessage;
@@ -169,7 +169,7 @@ impl BrokerConfig for AwsConfig {
     }
 
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        preview_aws(&self.broker, &at.sender(), event, key)
+        preview(&self.broker, &at.sender(), event, key)
     }
 
     fn route_targets(&self, key: String) -> Vec<RouteTarget> {
@@ -220,7 +220,7 @@ impl BrokerConfig for AwsConfig {
     }
 
     fn try_login<'a>(&'a self, _: At<'a>) -> Work<'a, LoginAnswer> {
-        Box::pin(async move { try_aws_login(self.broker.clone()).await })
+        Box::pin(async move { try_login(self.broker.clone()).await })
     }
 
     fn subscribed_keys(&self, queue: &str) -> Vec<&str> {

@@ -9,8 +9,7 @@
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use consign_config::Config;
-use consign_config::outbox::source::has_tag_column;
+use consign_config::{Config, has_tag_column};
 use consign_core::route::{Route, Rule};
 
 use super::{Recipient, RecipientRole};
