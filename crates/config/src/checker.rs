@@ -128,7 +128,7 @@ impl<'a> Checker<'a> {
         }
     }
 
-    /// Records a problem that must not prevent startup, because earlier releases accepted such configs. It
+    /// Records a problem that does not prevent startup, because the rest of the config still works. It
     /// appears in `doctor` and in the startup log. The finding's subject must be a config key.
     pub fn add_finding(&mut self, mut finding: Finding) {
         let place = self.source.place(&finding.subject);

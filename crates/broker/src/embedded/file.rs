@@ -1,4 +1,4 @@
-//! Opens the queue file, creates its tables and upgrades files from earlier releases.
+//! Opens the queue file, creates its tables and upgrades files of data format 1.
 
 use std::path::Path;
 use std::time::Duration;
@@ -55,7 +55,7 @@ async fn connect_once(options: &SqliteConnectOptions) -> Result<SqliteConnection
     Ok(connection)
 }
 
-/// Removes STRICT from tables that an earlier release created, because SQLite before 3.37 cannot read such
+/// Removes STRICT from the tables of data format 1, because SQLite before 3.37 cannot read such
 /// tables. Runs in the caller's transaction.
 async fn remove_strict(connection: &mut SqliteConnection) -> Result<(), sqlx::Error> {
     if !sqlx::query_scalar(statement::STRICT_TABLES).fetch_one(&mut *connection).await? {

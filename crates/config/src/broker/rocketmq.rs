@@ -245,7 +245,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     })
 }
 
-/// Returns whether the remoting protocol uses TLS. It is off by default for compatibility, which is reported
+/// Returns whether the remoting protocol uses TLS. It is off by default, which is reported
 /// if the URL is `rocketmqs://`.
 fn secure_administration(
     checker: &mut Checker<'_>,

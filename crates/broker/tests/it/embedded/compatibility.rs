@@ -1,4 +1,4 @@
-//! Compatibility with old SQLite versions and with queue files of earlier releases.
+//! Compatibility with old SQLite versions and with queue files of data format 1.
 
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection, SqliteRow};
 use sqlx::{ConnectOptions, Row};

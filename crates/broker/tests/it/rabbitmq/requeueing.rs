@@ -72,7 +72,7 @@ async fn a_queue_without_a_delivery_limit_keeps_requeued_messages_on_every_versi
     }
 }
 
-/// An earlier release created such queues. consign must still start, because only a consumer can empty them.
+/// consign must start with such a queue, because only a consumer can empty it.
 #[tokio::test]
 #[ignore = "needs RabbitMQ 3 (--full)"]
 async fn an_existing_queue_that_drops_requeued_messages_is_an_error_and_the_fix_works() {

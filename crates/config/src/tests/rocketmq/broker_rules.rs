@@ -61,7 +61,6 @@ fn settings_that_lose_or_misdeliver_messages_are_rejected() {
     }
 }
 
-/// The first release accepted all of these configs, so they must still load.
 #[test]
 fn non_fatal_problems_are_reported_until_fixed() {
     let dead_letter = "statements = \"none\"\ndead_letter = { destination = \"points\", key = \"points\" }";
