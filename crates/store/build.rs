@@ -1,5 +1,5 @@
 //! Embeds the SQL files, so that adding a statement means adding one file. See `src/sql.rs`. It also defines a
-//! constant for each flag in those files. See `src/statement/flag.rs`.
+//! constant for each flag in those files. See `src/flag.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;

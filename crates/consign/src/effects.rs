@@ -24,7 +24,7 @@ use consign_core::ports::{ClaimedEvents, Destination, PublishMode, Readiness};
 use consign_core::time::RandomSource;
 use consign_store::effect::InDoubtTable;
 use consign_store::effect::first_push::{FirstPush, FirstPushes};
-use consign_store::inbox::push_cutoff::PushCutoff;
+use consign_store::outbox::effect::push_cutoff::PushCutoff;
 use consign_store::{Backend, Outbox};
 use futures_util::future::{BoxFuture, OptionFuture, join};
 use tokio::sync::oneshot;

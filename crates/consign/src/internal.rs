@@ -47,7 +47,7 @@ impl ConsumerActivity {
 #[cfg(feature = "http")]
 pub fn hold_old_pushes(
     pushes: &mut crate::effects::Effects,
-    cutoff: consign_store::inbox::push_cutoff::PushCutoff,
+    cutoff: consign_store::outbox::effect::push_cutoff::PushCutoff,
 ) {
     pushes.cutoff = Some(cutoff.into());
 }

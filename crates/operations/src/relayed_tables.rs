@@ -16,10 +16,10 @@ use std::time::Duration;
 use consign_config::{Config, OutboxConfig, RouteTarget, route_targets};
 use consign_core::ports::StoreError;
 use consign_store::Database;
+use consign_store::driver::catalog::search_path::SchemaTables;
 use consign_store::mapping::Identifier;
 use consign_store::operators::entry::{EntrySubject, VersionedEntry, read_entry_of_all_schemas};
 use consign_store::outbox::queries::relays::announce_relay;
-use consign_store::table::search_path::SchemaTables;
 use serde::{Deserialize, Serialize};
 
 use entry::Entry;

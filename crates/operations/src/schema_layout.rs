@@ -9,9 +9,9 @@ use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig};
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
+use consign_store::driver::catalog::search_path::SchemaTables;
 use consign_store::mapping::Identifier;
 use consign_store::outbox::queries::relays::{RelayActivity, relay_activity};
-use consign_store::table::search_path::SchemaTables;
 
 use crate::problems::LATE;
 use crate::relayed_tables::{home_outboxes, relay_table};

@@ -15,13 +15,13 @@ use consign_core::finding::{Finding, Severity, counted};
 use consign_core::ports::StoreError;
 use consign_core::problem::Problem;
 use consign_core::transaction::marker::MarkerStore;
+use consign_store::driver::catalog::check_not_hidden;
 use consign_store::driver::failure::is_missing;
 use consign_store::inbox::cutoff::future_cutoff_findings;
 use consign_store::inbox::{inbox_status, probe_markers};
 use consign_store::mapping::Identifier;
 use consign_store::outbox::queries::status::Totals;
 use consign_store::status::{HeldDeliveries, InboxStatus};
-use consign_store::table::introspection::catalog::check_not_hidden;
 use serde::Serialize;
 use serde_json::Value;
 

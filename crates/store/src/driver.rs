@@ -15,7 +15,7 @@
 //! | `walk.rs` | how `consign reconcile` reads the tables of applications |
 //! | `sql/` | its macros, its DDL, and the statements that are not portable |
 //!
-//! Code outside this folder never names a database. It asks the dialect for a capability.
+//! Code outside this folder and `backends.rs` never names a database. It asks the dialect for a capability.
 //!
 //! Most work is one closure that runs as one transaction. A *multi-step transaction* instead stays open while
 //! a *handler* runs, which is the application's code or SQL for a message or a request. Its *guard savepoint*,
@@ -29,18 +29,21 @@ use consign_core::finding::Finding;
 use consign_core::ports::{CommitError, StoreError};
 use futures_util::future::BoxFuture;
 
+use crate::driver::catalog::Catalog;
+use crate::driver::checks::Checks;
 use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
+use crate::driver::handlers::Handlers;
+use crate::driver::migration::Migrations;
 use crate::driver::row::Row;
 use crate::driver::server_pool::{LoginKey, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::ErasedWork;
 use crate::driver::value::Bind;
-use crate::findings::Checks;
-use crate::inbox::handlers::Handlers;
-use crate::schema::steps::Migrations;
-use crate::table::introspection::catalog::Catalog;
 
+pub mod catalog;
+pub(crate) mod cell;
+pub(crate) mod checks;
 mod connector;
 pub mod database;
 pub(crate) mod dialect;
@@ -48,19 +51,24 @@ mod encryption;
 pub mod failure;
 mod fast_pool;
 mod handler_pool;
+pub(crate) mod handlers;
 pub mod identity;
+pub(crate) mod ids;
+pub(crate) mod migration;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 mod plain;
 #[cfg(feature = "postgres")]
 pub mod postgres;
 mod query;
+pub(crate) mod rendered;
 mod row;
 mod server;
 pub mod server_pool;
 pub(crate) mod session;
 #[cfg(feature = "sqlite")]
 pub mod sqlite;
+pub(crate) mod transaction;
 pub(crate) mod unit;
 mod value;
 pub mod version;
@@ -73,11 +81,6 @@ macro_rules! drivers {
         #[non_exhaustive]
         pub enum Database {
             $($(#[$doc])* #[cfg(feature = $feature)] $variant($module::Database),)*
-        }
-
-        /// The drivers' modules, for the crate's root.
-        pub(crate) mod modules {
-            $(#[cfg(feature = $feature)] pub use super::$module;)*
         }
 
         pub(crate) const DIALECTS: &[Dialect] = &[$(#[cfg(feature = $feature)] $module::DIALECT,)*];

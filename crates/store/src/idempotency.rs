@@ -26,16 +26,16 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::driver::SqlxBackend;
 use crate::driver::database::{Backend, Database, Live, Purpose};
 use crate::driver::failure::{store_error, with_migration_advice};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Insertion, Query, Row, Session, query};
 use crate::driver::unit::{UnitError, run_uncancelled};
 use crate::operators::clock::check_clocks;
-use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{
     REQUEST_ANSWER, REQUEST_COUNT, REQUEST_EXPIRE, REQUEST_FORGET, REQUEST_INSERT, REQUEST_SELECT,
     TRANSACTION_NOW,
 };
-use crate::statement::rendered::Sql;
 use crate::table::append::AppendError;
+use crate::table::numbers::{count, micros};
 
 /// How often a duplicate request checks whether the original has finished.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -116,7 +116,7 @@ pub struct Purged {
 
 impl<D: Backend> Idempotency<D> {
     /// Creates the store in the business database, which needs the table from
-    /// [`Schema::with_requests`](crate::Schema::with_requests). Requires a tokio runtime.
+    /// [`Schema::with_requests`](crate::schema::Schema::with_requests). Requires a tokio runtime.
     pub fn new(database: D, settings: IdempotencySettings) -> Self {
         let database = database.into().driver().for_requests(settings.connections, settings.silent_max);
         let [select, insert, answer] = [REQUEST_SELECT, REQUEST_INSERT, REQUEST_ANSWER]

@@ -3,13 +3,12 @@
 //! This file has the type [`Inbox`] and the consumer's entry points. The submodules:
 //!
 //! - Applying a message: `transaction` is the inbox's own transaction, and `apply` works in the caller's. They use
-//!   `marker`, `progress` for guards, and `handlers` and `handler_error` for the business writes.
+//!   `marker`, `progress` for guards, and `handler_error` for the errors of business writes.
 //! - Messages that are not applied: `parking` stores retries, and `record` conflicts and dead letters.
 //!   `message_row` finds a message's row.
-//! - Retention: `purge` deletes markers, and `cutoff` and `push_cutoff` stop the messages that are older than a
-//!   purge.
+//! - Retention: `purge` deletes markers, and `cutoff` stops the messages that are older than a purge.
 //! - Operators: `conflict`, `dead`, `held`, `names`, `skip` and `trace`.
-//! - Checks of a config against the tables: `check`, `content`, `demand` and `unfilled`.
+//! - Checks of a config against the tables: `check`, `content`, `demand`, `findings` and `unfilled`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,7 +24,6 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Backend, Database, Purpose};
-use crate::findings;
 use crate::inbox::cutoff::Cutoffs;
 use crate::inbox::marker::PreparedInbox;
 use crate::operators::record::draft::{ConflictDraft, DeadDraft};
@@ -43,8 +41,8 @@ pub mod content;
 pub mod cutoff;
 mod dead;
 pub mod demand;
+pub(crate) mod findings;
 pub(crate) mod handler_error;
-pub(crate) mod handlers;
 pub(crate) mod held;
 pub(crate) mod marker;
 mod message_row;
@@ -52,7 +50,6 @@ pub mod names;
 mod parking;
 pub(crate) mod progress;
 pub mod purge;
-pub mod push_cutoff;
 mod record;
 pub mod skip;
 pub mod trace;

@@ -8,11 +8,12 @@
 //! | `audit`, `pause`, `history` | the audit log, pauses, and the numbers for charts |
 //! | `process`, `entry` | leases and shared state in `consign_process` |
 //! | `clock`, `local_time` | the database's clock and time zone |
-//! | `source` | the checks of source tables |
+//! | `cutoff` | the rules for a purge's cut-off that consumers and pushes share |
 
 pub mod audit;
 pub mod clock;
 pub mod criteria;
+pub(crate) mod cutoff;
 pub mod destination;
 pub mod entry;
 pub mod history;
@@ -24,7 +25,6 @@ pub mod reconcile;
 pub mod record;
 pub mod replay;
 pub mod retention;
-pub mod source;
 pub mod status;
 pub mod trace;
 pub mod walk;

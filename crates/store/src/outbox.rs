@@ -12,7 +12,9 @@
 //! | `source` | publish an application's own table |
 //! | `queries` | count, list, trace and scan events for operators |
 //! | `maintenance` | requeue, discard, retry, replay and purge events |
-//! | `prepared`, `row` | read the table's definition, and decode its rows |
+//! | `effect` | record HTTP calls |
+//! | `findings`, `survey`, `listing` | serve `consign doctor`, `consign init` and `consign sql` |
+//! | `prepared`, `row`, `pushed_payload` | read the table's definition, and decode its rows |
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -29,32 +31,37 @@ use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Backend, Database, Purpose};
 use crate::driver::dialect::Dialect;
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
-use crate::effect::record_lookup::RecordLookups;
-use crate::findings;
+use crate::findings::unclaimable;
 use crate::operators::retention::Keeping;
+use crate::outbox::effect::record_lookup::RecordLookups;
 use crate::outbox::prepared::{ClaimOptions, Prepared};
 use crate::outbox::relay::bookmark::Bookmark;
 use crate::outbox::relay::{claim, idle, settle, sweep, systemic_failures};
 use crate::outbox::source::Intake;
 use crate::outbox::source::kept::KeptRows;
-use crate::statement::rendered::Sql;
 use crate::table::cache::Cached;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
 pub(crate) mod append;
+pub mod effect;
 pub mod exclusive;
+mod findings;
+pub mod listing;
 pub mod maintenance;
 pub mod order;
 pub mod order_index;
 pub mod ordered;
 pub(crate) mod prepared;
 pub mod push;
+pub(crate) mod pushed_payload;
 pub mod queries;
 pub mod relay;
 pub mod row;
 pub mod source;
+mod survey;
 
 /// After this many empty claims in a row, a cheap poll runs before each claim. One is too few: a busy relay
 /// also has an empty claim now and then, and the poll would add latency.
@@ -214,8 +221,7 @@ impl<D: Backend> Outbox<D> {
         findings.retain(|finding| match finding.severity {
             Severity::Error => true,
             Severity::Warning => {
-                findings::unclaimable::CODES.contains(&finding.code)
-                    || findings::ASSUMPTIONS.contains(&finding.code)
+                unclaimable::CODES.contains(&finding.code) || findings::ASSUMPTIONS.contains(&finding.code)
             }
             Severity::Fine => false,
         });

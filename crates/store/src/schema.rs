@@ -11,11 +11,16 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
+use crate::driver::catalog;
+use crate::driver::catalog::own_columns;
 use crate::driver::database::{Backend, Database};
 use crate::driver::dialect::Dialect;
+use crate::driver::migration::{self, Features, Migration, Rebuilds};
 use crate::driver::session::Session;
 use crate::driver::unit::{UnitError, run_uncancelled};
 use crate::findings::missing_columns_fix;
+use crate::flag::{Flag, enabled_flags};
+use crate::inbox::findings::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED};
 use crate::outbox::order::{index_flag, index_holds_type};
 use crate::outbox::ordered::aggregate_index;
 use crate::outbox::prepared::PADDING_COLUMN;
@@ -29,38 +34,20 @@ use crate::sql::{
     CREATE_CONSIGN_RELAY, CREATE_CONSIGN_TRANSACTION, CREATE_CONSIGN_TROUBLE, CREATE_OUTBOX_EVENT,
     EXTEND_CONSIGN_ATTEMPT, EXTEND_CONSIGN_CONFLICT, EXTEND_CONSIGN_DEAD_DELIVERY, EXTEND_OUTBOX_EVENT, File,
 };
-use crate::statement::flag::{Flag, enabled_flags};
-use crate::table::introspection::catalog::{self, own_columns};
 use crate::table::introspection::{DELAY_COLUMN, TableShape};
 use crate::table::mapping::{
     ComparisonColumn, Identifier, MarkerMapping, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED, OutboxMapping,
 };
+use crate::table::mapping::{OUTBOX_CONTENT, STATUS_LENGTH};
 
 mod markers;
 mod notes;
 pub(crate) mod script;
-pub(crate) mod steps;
 
 use markers::{missing_comparison, missing_markers};
-use steps::Features;
-pub use steps::{Migration, Rebuilds, Step};
 
-/// The columns of the index that claims and sweeps read.
-pub(crate) const PENDING_INDEX: [&str; 3] = ["status", "available_at", "event_id"];
-
-/// The length of the status column in a new outbox, in characters.
-pub(crate) const STATUS_LENGTH: usize = 16;
-
-/// The columns that hold the application's own data, which a migration cannot add.
-pub(crate) const OUTBOX_CONTENT: [&str; 3] = ["event_id", "event_type", "payload"];
-
-/// The columns that each of consign's own tables has gained since its first release.
+/// The columns that a migration adds to the attempt log if it lacks them.
 const ATTEMPT_ADDED: [&str; 1] = ["started_at"];
-
-pub(crate) const CONFLICT_ADDED: [&str; 6] =
-    ["id", "message_id", "message_type", "headers", "existing_payload", "existing_payload_bytes"];
-
-pub(crate) const DEAD_DELIVERY_ADDED: [&str; 2] = ["id", "attempts"];
 
 /// The type of the payload column in a new outbox table. Existing tables and SQLite are not affected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -270,12 +257,12 @@ impl SelectedTables {
                 // The lock occupies this session's transaction, so plan and run on other connections.
                 let steps = self.plan(database).await?.steps;
                 let mut connection = database.open_dedicated().await?;
-                let result = steps::run(&mut connection.session(), steps, rebuilds).await;
+                let result = migration::run(&mut connection.session(), steps, rebuilds).await;
                 connection.close().await;
                 result?
             } else {
                 let steps = self.migration(session).await?.steps;
-                steps::run(session, steps, rebuilds).await?
+                migration::run(session, steps, rebuilds).await?
             };
             session.unlock_schema().await?;
             Ok(statements)
@@ -361,7 +348,7 @@ impl SelectedTables {
 
         // `discard` and `purge` use existing tables of HTTP calls, even if the config makes no calls any more.
         if self.effects || self.outbox.is_some() {
-            statements.extend(crate::effect::tables::migration(session, self.effects).await?);
+            statements.extend(crate::outbox::effect::tables::migration(session, self.effects).await?);
         }
         if self.requests {
             statements

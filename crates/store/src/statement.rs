@@ -28,13 +28,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::statement::macros::Macros;
 use crate::table::mapping::{Identifier, Names, OutboxMapping, STATUSES};
 
-pub(crate) mod flag;
-mod listing;
 pub(crate) mod macros;
 pub(crate) mod packet;
-pub(crate) mod rendered;
-
-pub use listing::Statement;
 
 /// Maximum length of an `IN` list in a database without arrays, which limits its prepared statements.
 pub const LIST_MAX: usize = 128;
@@ -59,7 +54,7 @@ pub fn padded<T>(items: &[T]) -> impl Iterator<Item = &T> {
 #[derive(Clone, Debug)]
 pub struct Rendering<'a> {
     quote: char,
-    macros: Option<&'a Macros>,
+    pub(crate) macros: Option<&'a Macros>,
     names: Option<&'a Names>,
     /// The columns and flags for which `-- ?` conditions hold.
     present: Option<&'a BTreeSet<String>>,
@@ -241,7 +236,7 @@ impl<'a> Rendering<'a> {
     }
 
     /// Returns whether every term of the condition holds.
-    fn condition_holds(&self, condition: &str) -> bool {
+    pub(crate) fn condition_holds(&self, condition: &str) -> bool {
         let has = |name: &str| self.present.is_some_and(|present| present.contains(name));
         condition
             .split_whitespace()

@@ -4,10 +4,10 @@
 //! |---|---|
 //! | `mapping` | the table names, column names and statuses from the config |
 //! | `introspection`, `cache` | the columns and indexes that a table really has |
-//! | `search_path` | the schemas that have a table of a given name |
-//! | `ids`, `headers`, `pushed_payload` | how those parts of an event are stored |
+//! | `status_column` | the values that a status column allows |
+//! | `ids`, `headers` | how those parts of an event are stored |
 //! | `append`, `diagnostic` | fitting new events and error texts to their columns |
-//! | `survey`, `new_index` | the queries of `consign init`, and suggested indexes |
+//! | `numbers` | durations and counts as the integers of SQL |
 
 pub mod append;
 pub(crate) mod cache;
@@ -16,7 +16,5 @@ pub mod headers;
 pub mod ids;
 pub mod introspection;
 pub mod mapping;
-pub(crate) mod new_index;
-pub(crate) mod pushed_payload;
-pub mod search_path;
-mod survey;
+pub(crate) mod numbers;
+pub(crate) mod status_column;

@@ -23,8 +23,8 @@ pub fn check(files: &[(&Path, String)]) -> Vec<String> {
     let mut identifiers = BTreeSet::new();
     for (file, content) in of_type("rs") {
         rust += content;
-        // The crate's root names every feature in a lint attribute.
-        let is_rule = !is_driver(file) && !file.ends_with("lib.rs");
+        // The crate's root names every feature in a lint attribute, and `backends.rs` has a module for each driver.
+        let is_rule = !is_driver(file) && !file.ends_with("lib.rs") && !file.ends_with("backends.rs");
         for (line, number) in content.lines().zip(1..) {
             let code = code(line, "//", '"');
             let words = code.split(|next: char| !next.is_alphanumeric() && next != '_');

@@ -16,7 +16,7 @@ use consign::service::assembly::{
     AnyConsumer, ConsumerSpec, InboxSpec, Monitor, RelayMode, RelayOptions, RelaySpec, ServiceSpec,
     SharedFilter,
 };
-use consign_store::inbox::push_cutoff::PushCutoff;
+use consign_store::outbox::effect::push_cutoff::PushCutoff;
 use consign_store::{Inbox, Outbox};
 
 use super::{AnyFilter, Broker, Store};

@@ -12,7 +12,7 @@ use consign_core::effect::{Answer, Conversation, Reply};
 use consign_core::event::{Event, PUSHED_HEADER};
 use consign_core::inbox::cutoff::REASON;
 use consign_core::outcome::Outcome;
-use consign_store::inbox::push_cutoff::PushCutoff;
+use consign_store::outbox::effect::push_cutoff::PushCutoff;
 
 /// The consumer that an outbox pushes to.
 #[derive(Clone, Debug)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 use consign_core::problem::{Problem, ProblemKind};
-use consign_store::operators::source::pending::PendingSetting;
+use consign_store::outbox::source::checks::pending::PendingSetting;
 use consign_store::{Database, SourceTable};
 use tokio::sync::watch;
 use tokio::time::timeout;

@@ -19,8 +19,8 @@ use consign_config::parts::Store;
 use consign_config::parts::service::push_cutoff;
 use consign_core::event::{Event, EventId};
 use consign_core::inbox::cutoff;
-use consign_store::inbox::push_cutoff::PushCutoff;
 use consign_store::operators::local_time::LocalTimes;
+use consign_store::outbox::effect::push_cutoff::PushCutoff;
 use consign_store::record::{Audit, DeadEvent};
 
 use super::letter::{self, Letter, LetterId};

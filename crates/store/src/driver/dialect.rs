@@ -12,14 +12,13 @@ use consign_core::statement::scan::Lexicon;
 use consign_core::value::{Value, ValueType};
 use sqlx::error::DatabaseError;
 
-use crate::inbox::demand::Typing;
-use crate::inbox::handlers::ExecuteEach;
-use crate::operators::walk::Scanning;
+use crate::driver::catalog::AlterTarget;
+use crate::driver::cell::CellForm;
+use crate::driver::handlers::ExecuteEach;
 use crate::sql::{File, Files, MACROS, PORTABLE};
 use crate::statement::Rendering;
 use crate::statement::macros::Macros;
-use crate::table::introspection::Column;
-use crate::table::introspection::catalog::AlterTarget;
+use crate::table::introspection::{Column, ColumnKind};
 
 /// A database's [`Definition`]. Dialects cannot be compared, so callers have to ask for a capability.
 #[derive(Clone, Copy)]
@@ -134,6 +133,32 @@ pub(crate) struct Definition {
     pub(crate) numbered_is_unique: bool,
     /// Whether tables can be partitioned. Every unique key must then contain the partitioning columns.
     pub(crate) partitioned_tables: bool,
+}
+
+/// How a database enforces the declared type of a column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Typing {
+    /// A server converts every value to the declared type or rejects it.
+    Declared,
+    /// SQLite keeps text as text unless it looks like a number.
+    Affinity,
+}
+
+/// What a driver declares for table scans. The functions take a column's declared type in lower case.
+#[derive(Debug)]
+pub(crate) struct Scanning {
+    /// Returns the form in which a column's values are selected.
+    pub(crate) form: fn(ColumnKind, &str) -> CellForm,
+    /// Returns whether the type sorts in the order of its comparisons, which paging needs.
+    pub(crate) is_ordered: fn(&str) -> bool,
+    /// The hidden key of a table that declares none.
+    pub(crate) row_id: Option<&'static str>,
+    /// Whether an index serves `(a, b) > (?, ?)`. Otherwise it serves only the equivalent with OR.
+    pub(crate) seeks_by_row: bool,
+    /// Whether each value has its own type, whatever its column declares.
+    pub(crate) has_storage_classes: bool,
+    /// Returns the length, in parentheses, that must follow the column in an index if it cannot be indexed whole.
+    pub(crate) index_prefix: fn(&Column) -> &'static str,
 }
 
 impl Dialect {

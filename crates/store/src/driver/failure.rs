@@ -3,6 +3,8 @@
 //! The error codes are in each driver's `failure.rs`. Callers need not know the driver: the functions here ask
 //! every dialect, and only the one that produced an error recognizes it.
 
+use std::error::Error;
+
 use consign_core::ports::StoreError;
 use consign_failpoint::read_fault::{READ_FAILED, ReadFault, next_read_fault};
 use sqlx::error::DatabaseError;
@@ -97,4 +99,12 @@ pub(crate) fn is_savepoint_gone(error: &sqlx::Error) -> bool {
     error
         .as_database_error()
         .is_some_and(|answer| DIALECTS.iter().any(|known| (known.is_savepoint_gone)(answer)))
+}
+
+/// Returns the database's error response from the source chain, if there is one.
+pub(crate) fn response_in<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a dyn DatabaseError> {
+    std::iter::successors(Some(error), |&error| error.source()).find_map(|error| {
+        let sent = error.downcast_ref::<sqlx::Error>().and_then(sqlx::Error::as_database_error);
+        sent.or_else(|| error.downcast_ref::<Box<dyn DatabaseError>>().map(|answer| &**answer as _))
+    })
 }

@@ -7,9 +7,9 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 
 use crate::driver::Database;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
 use crate::sql::{SERVER_IDENTITY, SERVER_READ_ONLY};
-use crate::statement::rendered::Sql;
 
 /// Pairs of a lower-case part of a version string, and the engine that it identifies.
 const DISTRIBUTED_ENGINES: [(&str, &str); 6] = [

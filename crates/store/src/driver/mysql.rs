@@ -10,8 +10,7 @@ use std::sync::OnceLock;
 
 use consign_core::statement::scan::Lexicon;
 
-use crate::driver::dialect::{Definition, Dialect};
-use crate::inbox::demand::Typing;
+use crate::driver::dialect::{Definition, Dialect, Typing};
 
 mod abandoned;
 pub(crate) mod connection;
@@ -31,7 +30,6 @@ mod walk;
 pub use connection::{Database, Options};
 
 pub use crate::driver::encryption::Encryption;
-pub use crate::schema::PayloadColumn;
 
 pub(super) const DIALECT: Dialect = Dialect(&DEFINITION);
 
@@ -93,16 +91,3 @@ static DEFINITION: Definition = Definition {
     numbered_is_unique: false,
     partitioned_tables: true,
 };
-
-/// An inbox on MySQL.
-pub type Inbox = crate::Inbox<Database>;
-/// An open inbox transaction on MySQL.
-pub type Transaction = crate::Transaction<Database>;
-/// An outbox on MySQL.
-pub type Outbox = crate::Outbox<Database>;
-/// An outbox on MySQL whose claims keep the order of each aggregate.
-pub type OrderedOutbox = crate::OrderedOutbox<Database>;
-/// The tables in a MySQL database.
-pub type Schema = crate::Schema<Database>;
-/// Markers of transaction messages on MySQL.
-pub type TransactionMarkers = crate::TransactionMarkers<Database>;

@@ -14,8 +14,7 @@ use std::sync::OnceLock;
 
 use consign_core::statement::scan::Lexicon;
 
-use crate::driver::dialect::{Definition, Dialect};
-use crate::inbox::demand::Typing;
+use crate::driver::dialect::{Definition, Dialect, Typing};
 
 mod connection;
 mod each;
@@ -36,7 +35,6 @@ pub use findings::SessionDefaults;
 pub use options::Options;
 
 pub use crate::driver::encryption::Encryption;
-pub use crate::schema::PayloadColumn;
 
 pub(super) const DIALECT: Dialect = Dialect(&DEFINITION);
 
@@ -91,16 +89,3 @@ static DEFINITION: Definition = Definition {
     numbered_is_unique: false,
     partitioned_tables: true,
 };
-
-/// An inbox on PostgreSQL.
-pub type Inbox = crate::Inbox<Database>;
-/// An open inbox transaction on PostgreSQL.
-pub type Transaction = crate::Transaction<Database>;
-/// An outbox on PostgreSQL.
-pub type Outbox = crate::Outbox<Database>;
-/// An outbox on PostgreSQL whose claims keep the order of each aggregate.
-pub type OrderedOutbox = crate::OrderedOutbox<Database>;
-/// The tables in a PostgreSQL database.
-pub type Schema = crate::Schema<Database>;
-/// Markers of transaction messages on PostgreSQL.
-pub type TransactionMarkers = crate::TransactionMarkers<Database>;

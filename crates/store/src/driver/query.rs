@@ -17,11 +17,11 @@ use std::ops::Range;
 use consign_core::ports::StoreError;
 
 use crate::driver::failure::{is_duplicate, store_error};
+use crate::driver::rendered::Sql;
 use crate::driver::row::Row;
 use crate::driver::session::Session;
 use crate::driver::value::Bind;
 use crate::driver::{Argument, Bound, Take};
-use crate::statement::rendered::Sql;
 use crate::statement::{ParsedTemplate, TemplatePart, bucket, packet};
 
 /// A statement with its values. It borrows nothing, so it can move to another task. Values that the

@@ -14,13 +14,13 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 pub(crate) use crate::driver::query::{Insertion, Query, query};
+use crate::driver::rendered::Sql;
 pub(crate) use crate::driver::row::{ColumnKey, Row};
 use crate::driver::unit::UnitError;
 pub(crate) use crate::driver::value::Bind;
 use crate::driver::{Connection, SqlxBackend};
+use crate::flag::Flag;
 use crate::sql::File;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::introspection::Index;
 use crate::table::mapping::Identifier;
 

@@ -12,8 +12,7 @@ use std::sync::OnceLock;
 
 use consign_core::statement::scan::Lexicon;
 
-use crate::driver::dialect::{Definition, Dialect};
-use crate::inbox::demand::Typing;
+use crate::driver::dialect::{Definition, Dialect, Typing};
 
 pub(crate) mod connection;
 pub(crate) mod execute;
@@ -83,16 +82,3 @@ static DEFINITION: Definition = Definition {
     numbered_is_unique: true,
     partitioned_tables: false,
 };
-
-/// An inbox in a SQLite file.
-pub type Inbox = crate::Inbox<Database>;
-/// An open inbox transaction in a SQLite file. It holds the file's write lock.
-pub type Transaction = crate::Transaction<Database>;
-/// An outbox in a SQLite file.
-pub type Outbox = crate::Outbox<Database>;
-/// An outbox in a SQLite file whose claims keep the order of each aggregate.
-pub type OrderedOutbox = crate::OrderedOutbox<Database>;
-/// The tables in a SQLite file.
-pub type Schema = crate::Schema<Database>;
-/// Markers of transaction messages in a SQLite file.
-pub type TransactionMarkers = crate::TransactionMarkers<Database>;

@@ -6,17 +6,21 @@ use std::collections::BTreeSet;
 
 use consign_core::finding::Finding;
 
+use crate::driver::catalog;
+use crate::driver::catalog::new_index::NewIndex;
+use crate::driver::checks::subject;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::findings::{ids, run_sample, subject};
+use crate::findings::{ids, run_sample};
+use crate::flag::Flag;
 use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
-use crate::outbox::relay::duplicate_ids::NAMED_MAX;
 use crate::sql::SAMPLE_DUPLICATE_IDS;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
-use crate::table::introspection::{TableShape, catalog};
+use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
-use crate::table::new_index::NewIndex;
+
+/// Maximum number of ids listed in a message.
+pub(crate) const NAMED_MAX: usize = 10;
 
 /// Maximum number of rows searched for duplicate ids.
 const SAMPLE_ROWS: u32 = 10_000;
@@ -30,7 +34,7 @@ enum Among {
 
 /// Reports an id column without a unique key. This is only a warning on a database where a partitioned table
 /// may be unable to have that key.
-pub(super) async fn missing_key_finding(
+pub(crate) async fn missing_key_finding(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
@@ -72,7 +76,7 @@ pub(super) async fn missing_key_finding(
 }
 
 /// Reports the unsent rows that share an id.
-pub(super) async fn unsent_duplicates_finding(
+pub(crate) async fn unsent_duplicates_finding(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,

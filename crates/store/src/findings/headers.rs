@@ -2,18 +2,19 @@
 
 use consign_core::finding::Finding;
 
+use crate::driver::checks::subject;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::findings::{ids, run_sample, subject};
+use crate::findings::{ids, run_sample};
 use crate::operators::status::UNTAKEN_MAX;
 use crate::sql::WAITING_HEADERS;
-use crate::statement::rendered::Sql;
 use crate::table::headers;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
 /// Checks the headers of the next [`UNTAKEN_MAX`] waiting rows.
-pub(super) async fn unreadable_header_findings(
+pub(crate) async fn unreadable_header_findings(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,

@@ -6,15 +6,16 @@
 use consign_core::finding::Finding;
 use uuid::Uuid;
 
-use crate::driver::dialect::Dialect;
+use crate::driver::checks::subject;
+use crate::driver::dialect::{Dialect, Typing};
+use crate::driver::ids::Ids;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::findings::{fix_sql, subject};
-use crate::inbox::demand::Typing;
+use crate::findings::fix_sql;
+use crate::flag::Flag;
 use crate::sql::SAMPLE_IDS;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
-use crate::table::ids::{IdKind, IdSettings, Ids, UuidBytes};
+use crate::table::ids::{IdKind, IdSettings, UuidBytes};
 use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::OutboxMapping;
 
@@ -59,7 +60,7 @@ pub(crate) fn read(
 }
 
 /// Returns the id format for findings that quote ids; `None` if the column is unusable as an id.
-pub(super) fn usable_id_format(mapping: &OutboxMapping, shape: &TableShape) -> Option<Ids> {
+pub(crate) fn usable_id_format(mapping: &OutboxMapping, shape: &TableShape) -> Option<Ids> {
     IdKind::of(&shape.columns["event_id"], mapping.ids().bytes).map(|kind| Ids::new(kind, mapping.ids()))
 }
 

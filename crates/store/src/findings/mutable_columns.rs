@@ -7,11 +7,12 @@
 use consign_core::finding::Finding;
 use consign_core::statement::scan::{Lexicon, SqlPiece, code_pieces};
 
+use crate::driver::catalog;
+use crate::driver::checks::subject;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::findings::subject;
 use crate::sql::INTROSPECT_UPDATE_TRIGGERS;
-use crate::table::introspection::{TableShape, catalog};
+use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
 const WRITTEN_BY_RELAYS: [&str; 8] = [
@@ -35,7 +36,7 @@ struct Changing<'s> {
 }
 
 /// Warns about each column that changes on UPDATE, with the consequence for its events.
-pub(super) async fn columns(
+pub(crate) async fn columns(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,

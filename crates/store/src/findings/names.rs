@@ -2,9 +2,9 @@
 
 use consign_core::finding::Finding;
 
+use crate::driver::catalog;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
 
 /// Reports a configured `schema.table` if the database has a table with exactly that name, including the dot.

@@ -12,18 +12,20 @@
 
 use consign_core::finding::Finding;
 
+use crate::driver::checks::subject;
+use crate::driver::dialect::Typing;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::findings::{duplicate_ids, fix_sql, status_column, subject};
-use crate::inbox::demand::Typing;
+use crate::findings::{duplicate_ids, fix_sql};
+use crate::flag::Flag;
 use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
-use crate::outbox::relay::settling::count;
 use crate::sql::{self, File};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::ids::IdKind;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
+use crate::table::numbers::count;
+use crate::table::status_column;
 
 /// Maximum number of distinct status values that are examined.
 pub(crate) const STATUS_VALUES_MAX: usize = 32;

@@ -4,34 +4,18 @@
 //! from the message. This file has the database prepare each statement, and then passes it to the driver's own
 //! checks.
 
-use consign_core::declared::{Bindings, DeclaredConsumer, ExpectRows, Statement};
+use consign_core::declared::{Bindings, DeclaredConsumer, Statement};
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_core::value::ValueType;
 use futures_util::FutureExt;
 
+use crate::driver::catalog;
+use crate::driver::checks::CheckedStatement;
 use crate::driver::database::Backend;
 use crate::inbox::demand::MarkerDemand;
 use crate::inbox::{Inbox, record};
-use crate::table::introspection::catalog;
 use crate::table::mapping::MarkerMapping;
-
-/// A consumer's statement, as the checks of a driver need it.
-#[derive(Clone)]
-pub(crate) struct CheckedStatement {
-    /// Names the statement in a finding.
-    pub(crate) subject: String,
-    pub(crate) sql: String,
-    /// The name and type of the binding for each placeholder.
-    pub(crate) parameters: Vec<(String, ValueType)>,
-    /// Whether a message counts as applied if the statement finds no row.
-    pub(crate) accepts_no_row: bool,
-    /// Whether any statement of the consumer calls PostgreSQL's `set_config`, whose value a row security policy
-    /// could read.
-    pub(crate) makes_settings: bool,
-    /// The expected row count, if it is wrong on a server that counts an updated row of an upsert twice.
-    pub(crate) miscounted_rows: Option<ExpectRows>,
-}
 
 impl CheckedStatement {
     fn new(subject: String, statement: &Statement, bindings: &Bindings, makes_settings: bool) -> Self {

@@ -6,19 +6,19 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::inbox::record::WHOLE_PAYLOAD;
 use crate::inbox::{Inbox, cutoff, parking};
 use crate::operators::audit;
 use crate::operators::record::draft::{AuditDraft, ParkedDraft};
 use crate::operators::record::{Audit, ConflictFilter, ConflictRecord, LIST_PAYLOAD_BYTES};
-use crate::outbox::relay::settling::count;
 use crate::sql::{CONFLICT_LOCK, CONFLICT_RESOLVE, CONFLICT_SELECT, MARKER_DELETE};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::MarkerMapping;
+use crate::table::numbers::count;
 
 impl<D: Backend> Inbox<D> {
     /// Returns the matching conflicts, newest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].

@@ -20,17 +20,14 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::is_missing;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::record::read_without_aborting;
-use crate::operators::clock::read_clock;
-use crate::outbox::relay::settling::count;
+use crate::operators::cutoff::{TRUSTED_FOR, release_time};
 use crate::sql::{CUTOFF_FUTURE, CUTOFF_RECORD, CUTOFF_SELECT};
-use crate::statement::rendered::Sql;
+use crate::table::numbers::count;
 
-/// How long a consumer caches a cut-off. It must never grow, because an older consign that purges the same
-/// table would not wait any longer.
-pub(super) const TRUSTED_FOR: Duration = Duration::from_millis(250);
 /// How long a purge waits before deleting. The margin allows for clocks that run at different rates.
 const PURGE_WAITS: Duration = Duration::from_millis(300);
 
@@ -131,11 +128,6 @@ pub(super) async fn add_release(
         *headers = message.headers;
     }
     Ok(())
-}
-
-/// Returns the time to record for an operator's release, which must also pass a cut-off that is in the future.
-pub(super) async fn release_time(session: &mut Session<'_>, cutoff: Duration) -> Result<Duration, UnitError> {
-    Ok(read_clock(session).await?.max(cutoff))
 }
 
 /// Reports those of `consumers` whose cut-off is in the future.

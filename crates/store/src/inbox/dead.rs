@@ -9,19 +9,18 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::inbox::record::WHOLE_PAYLOAD;
 use crate::inbox::{Inbox, cutoff, parking};
 use crate::operators::audit;
 use crate::operators::criteria::{Criteria, EXAMINED_MAX, Page};
 use crate::operators::record::draft::{AuditDraft, ParkedDraft};
 use crate::operators::record::{Audit, DeadDeliveryRecord, DeadFilter, LIST_PAYLOAD_BYTES};
-use crate::outbox::relay::settling::count;
-use crate::outbox::relay::settling::micros;
 use crate::sql::{DEAD_DELIVERY_EDGE, DEAD_DELIVERY_LOCK, DEAD_DELIVERY_RESOLVE, DEAD_DELIVERY_SELECT, File};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
+use crate::table::numbers::{count, micros};
 
 impl<D: Backend> Inbox<D> {
     /// Returns the matching dead letters, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].

@@ -8,6 +8,7 @@ use consign_core::finding::Finding;
 use consign_core::value::ValueType;
 
 use crate::driver::dialect::Dialect;
+use crate::driver::dialect::Typing;
 use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::{ComparisonColumn, Identifier};
 
@@ -26,15 +27,6 @@ pub struct MarkerDemand {
     pub fingerprint: bool,
     /// The current comparison version.
     pub comparison_version: u32,
-}
-
-/// How a database enforces the declared type of a column.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Typing {
-    /// A server converts every value to the declared type or rejects it.
-    Declared,
-    /// SQLite keeps text as text unless it looks like a number.
-    Affinity,
 }
 
 impl MarkerDemand {

@@ -37,14 +37,6 @@ pub(crate) fn meaning(
     StoreError::Data(error.to_string())
 }
 
-/// Returns the database's error response from the source chain, if there is one.
-pub(crate) fn answer<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a dyn DatabaseError> {
-    std::iter::successors(Some(error), |&error| error.source()).find_map(|error| {
-        let sent = error.downcast_ref::<sqlx::Error>().and_then(sqlx::Error::as_database_error);
-        sent.or_else(|| error.downcast_ref::<Box<dyn DatabaseError>>().map(|answer| &**answer as _))
-    })
-}
-
 /// Classifies a driver error. In a handler, a missing row or a type mismatch is caused by the message; in
 /// consign's own statements, it would be a schema error.
 fn driver_error(error: &sqlx::Error, classify: impl Fn(&sqlx::Error) -> StoreError) -> StoreError {

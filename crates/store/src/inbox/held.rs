@@ -10,14 +10,14 @@ use consign_core::printed::shell_option;
 
 use crate::driver::database::Backend;
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
 use crate::operators::record::draft::reason_of;
 use crate::operators::status::{HeldDeliveries, ParkedMessage};
-use crate::outbox::relay::settling::count;
 use crate::sql::{DEAD_DELIVERY_SAMPLE, PARKED_CONSUMERS, PARKED_HELD, PARKED_SAMPLE};
-use crate::statement::rendered::Sql;
+use crate::table::numbers::count;
 
 impl<D: Backend> Inbox<D> {
     /// Returns up to `limit` parked messages per consumer, earliest due first.

@@ -14,16 +14,17 @@ use consign_core::operation::{Comparison, Operation, StoredMarker};
 use consign_core::ports::StoreError;
 use consign_core::value::Value;
 
+use crate::driver::catalog;
+use crate::driver::catalog::AlterTarget;
 use crate::driver::dialect::Dialect;
+use crate::driver::handlers::Plans;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::content::stores_content;
-use crate::inbox::handlers::Plans;
 use crate::inbox::progress::ProgressStatements;
 use crate::sql::{MARKER_INSERT, MARKER_LATEST, MARKER_SELECT};
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog::AlterTarget;
-use crate::table::introspection::{Column, ColumnKind, TableShape, catalog};
+use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::{Identifier, MarkerMapping};
 
 /// Maximum number of cached statements. A config needs one per consumer.
@@ -39,7 +40,7 @@ pub(crate) struct PreparedInbox {
     inserts: MarkerStatementCache<Insert>,
     selects: MarkerStatementCache<Select>,
     pub(crate) progress: ProgressStatements,
-    pub(crate) plans: Plans,
+    pub(crate) plans: Arc<Plans>,
 }
 
 /// A statement cache, keyed by comparison columns.
@@ -103,7 +104,7 @@ impl PreparedInbox {
             inserts: Mutex::default(),
             selects: Mutex::default(),
             progress: ProgressStatements::new(session.dialect()),
-            plans: Plans::default(),
+            plans: Arc::default(),
         })
     }
 

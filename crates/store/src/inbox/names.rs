@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
 use crate::inbox::Inbox;
-use crate::outbox::relay::settling::count;
 use crate::sql::{MARKER_SAMPLE, PARKED_CONSUMERS, PARKED_OVERDUE};
-use crate::statement::rendered::Sql;
+use crate::table::numbers::count;
 
 /// The parked messages of one consumer.
 #[derive(Debug)]

@@ -19,6 +19,7 @@ use uuid::Uuid;
 
 use crate::driver::database::{Backend, Purpose, keep_handler_connection};
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
@@ -26,13 +27,12 @@ use crate::inbox::message_row::MessageRow;
 use crate::inbox::record::check_packet;
 use crate::operators::record::draft::identity::MessageIdentity;
 use crate::operators::record::draft::{ParkedDraft, reason_of, reason_word};
-use crate::outbox::relay::settling::micros;
 use crate::sql::{
     DEAD_DELIVERY_FIND, PARK, PARKED_ADOPT, PARKED_COUNT_OWN, PARKED_DELETE, PARKED_FETCH, PARKED_FIND,
     PARKED_GIVE_BACK, PARKED_LEASE, PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE, PARKED_SELECT, UNPARK,
 };
-use crate::statement::rendered::Sql;
 use crate::table::headers;
+use crate::table::numbers::micros;
 
 /// The LIMIT in `parked_release.sql`. If that many messages were released, more may remain.
 const RELEASED_MAX: u64 = 1000;

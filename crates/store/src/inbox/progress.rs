@@ -12,11 +12,11 @@ use consign_core::ports::{Advance, StoreError};
 
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Insertion, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::record::draft::{whole_aggregate, whole_consumer, whole_state};
 use crate::sql::{PROGRESS_INSERT, PROGRESS_SELECT, PROGRESS_UPDATE};
-use crate::statement::rendered::Sql;
 use crate::table::diagnostic::explain_unexpected_key;
 
 /// The statements for the table `consign_progress`.

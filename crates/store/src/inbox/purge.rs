@@ -12,21 +12,20 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use sha2::{Digest, Sha256};
 
+use crate::driver::catalog;
 use crate::driver::database::{Backend, Purpose};
-use crate::driver::dialect::Dialect;
+use crate::driver::dialect::{Dialect, Typing};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::inbox::demand::Typing;
+use crate::flag::Flag;
 use crate::inbox::{Inbox, cutoff};
 use crate::operators::clock::check_clocks;
 use crate::operators::record::{PurgeMarkers, PurgePlan, PurgeReport};
-use crate::outbox::relay::settling::micros;
 use crate::sql::{MARKER_PAGE, MARKER_PURGE, MARKER_PURGE_LIMIT};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog;
 use crate::table::introspection::{ColumnKind, TableShape};
 use crate::table::mapping::MarkerMapping;
+use crate::table::numbers::micros;
 
 /// Maximum number of markers per transaction, which limits how long locks are held.
 const PAGE_MAX: u32 = 10_000;

@@ -8,8 +8,10 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
+use crate::driver::catalog;
 use crate::driver::database::Database;
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::findings;
@@ -20,15 +22,13 @@ use crate::operators::record::draft::{
 };
 use crate::operators::status::{InboxStatus, OpenDeliveries};
 use crate::outbox::queries::status::{RowCounter, Totals};
-use crate::outbox::relay::settling::count;
 use crate::sql::{
     CONFLICT_COUNT, CONFLICT_RECORD, DEAD_DELIVERY_COUNT, DEAD_DELIVERY_FIND, DEAD_DELIVERY_RECORD,
     EVENT_PAYLOAD, INBOX_OPEN, MARKER_COUNT, MARKER_PROBE, PARKED_COUNT,
 };
-use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
-use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
+use crate::table::numbers::count;
 
 /// Messages up to this size fit the packet limit of any server, so they are not checked.
 const UNCHECKED_BYTES_MAX: usize = 512 * 1024;

@@ -5,6 +5,7 @@ use futures_util::FutureExt;
 
 use crate::driver::database::Purpose;
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::{Inbox, parking, record};
@@ -12,7 +13,6 @@ use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::{AuditDraft, DeadDraft};
 use crate::sql::{PARKED_ERRORS, PARKED_NAMED, PARKED_SKIP_LOCK};
-use crate::statement::rendered::Sql;
 
 const PAGE_ROWS: u32 = 1000;
 /// Maximum number of different errors in a preview.

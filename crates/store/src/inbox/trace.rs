@@ -8,7 +8,9 @@ use consign_core::operation::Operation;
 use consign_core::ports::{InboxStore, StoreError};
 use futures_util::FutureExt;
 
+use crate::driver::catalog::has_own_table;
 use crate::driver::database::Backend;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
@@ -18,8 +20,6 @@ use crate::operators::record::draft::comparison_digest;
 use crate::operators::record::draft::identity::{MessageIdentity, StoredMessages};
 use crate::operators::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
 use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_FIND};
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog::has_own_table;
 
 /// Maximum number of conflicts reported for one business key.
 const CONFLICTS_MAX: usize = 100;

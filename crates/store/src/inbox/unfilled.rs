@@ -8,12 +8,13 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
+use crate::driver::catalog;
+use crate::driver::catalog::AlterTarget;
+use crate::driver::checks::subject;
 use crate::driver::session::Row;
-use crate::findings::subject;
 use crate::inbox::Inbox;
 use crate::sql::INTROSPECT_REQUIRED;
-use crate::table::introspection::catalog::AlterTarget;
-use crate::table::introspection::{Column, catalog};
+use crate::table::introspection::Column;
 use crate::table::mapping::MarkerMapping;
 
 /// Reports each such column once, with the consumers whose every message would fail on it.

@@ -9,12 +9,12 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::record::draft::{AuditDraft, truncated_name};
 use crate::operators::record::{Audit, AuditLine};
 use crate::sql::{AUDIT_INSERT, AUDIT_SELECT};
-use crate::statement::rendered::Sql;
 
 impl Database {
     /// Returns up to `limit` audit entries with an id below `before`, newest first.

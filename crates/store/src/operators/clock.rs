@@ -12,8 +12,8 @@ use futures_util::FutureExt;
 use crate::driver::database::Database;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::relay::settling::count;
 use crate::sql::TRANSACTION_NOW;
+use crate::table::numbers::count;
 
 /// Large enough that a host with a wrong time zone does not stop purges.
 const DIFFERENCE_MAX: Duration = Duration::from_hours(24);

@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use crate::driver::session::Query;
+use crate::flag::{Flag, status_flags};
 use crate::operators::destination::{self, DestinationFilter};
 use crate::operators::record::DeadEvent;
-use crate::statement::flag::{Flag, status_flags};
 
 /// Maximum number of rows that one count or one page examines.
 pub const EXAMINED_MAX: u32 = 5_000;
@@ -19,7 +19,7 @@ pub const EXAMINED_MAX: u32 = 5_000;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Criteria {
-    /// One of [`STATUSES`](crate::mapping::STATUSES).
+    /// One of [`STATUSES`](crate::table::mapping::STATUSES).
     pub status: &'static str,
     /// The whole event type.
     pub event_type: Option<String>,

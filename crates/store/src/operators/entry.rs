@@ -10,14 +10,14 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Insertion, Row, query};
 use crate::operators::audit;
 use crate::operators::process::find_in_all_schemas;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
-use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{ENTRY_SELECT, ENTRY_UPDATE, PROCESS_INSERT};
-use crate::statement::rendered::Sql;
+use crate::table::numbers::{count, micros};
 
 /// Precedes the stored text, so that it is not valid JSON. The dashboards of earlier releases would otherwise
 /// show the entry as a process.

@@ -12,10 +12,10 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
-use crate::outbox::relay::settling::micros;
 use crate::sql::{HISTORY_ADD, HISTORY_SELECT};
-use crate::statement::rendered::Sql;
+use crate::table::numbers::micros;
 
 /// The columns whose samples are added up. `*_timed` counts the measurements whose total duration is `*_millis`.
 const COUNTS: [&str; 9] = [

@@ -12,15 +12,16 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use uuid::Uuid;
 
+use crate::driver::catalog;
+use crate::driver::catalog::new_index::NewIndex;
 use crate::driver::database::Database;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Query, Row, query};
+use crate::flag::Flag;
 use crate::operators::walk::{Rows, plain_number};
 use crate::sql::ROW_LOOKUP;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
-use crate::table::introspection::{Column, ColumnKind, Index, TableShape, catalog};
+use crate::table::introspection::{Column, ColumnKind, Index, TableShape};
 use crate::table::mapping::{Identifier, MarkerMapping, Names};
-use crate::table::new_index::NewIndex;
 
 /// A table that is prepared for lookups by one column.
 #[derive(Clone, Debug)]

@@ -10,13 +10,13 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Insertion, Row, query};
 use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::operators::walk::age;
 use crate::sql::{PAUSE_DELETE, PAUSE_INSERT, PAUSE_SELECT};
-use crate::statement::rendered::Sql;
 
 /// What an operator can pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

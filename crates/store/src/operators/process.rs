@@ -10,15 +10,15 @@ use consign_core::ports::StoreError;
 use consign_core::problem::{Problem, ProblemKind};
 use futures_util::FutureExt;
 
+use crate::driver::catalog::search_path::readable_copies;
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::{is_missing, with_migration_advice};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Insertion, Row, query};
-use crate::outbox::relay::settling::micros;
 use crate::sql::{PROCESS_FIND, PROCESS_FORGET, PROCESS_INSERT, PROCESS_RENEW, PROCESS_SELECT};
-use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::Names;
-use crate::table::search_path::readable_copies;
+use crate::table::numbers::micros;
 
 /// Maximum number of subjects read, well above what the processes that share a database hold. A relay holds one for each
 /// source table.

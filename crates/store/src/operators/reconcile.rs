@@ -12,16 +12,16 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::relay::settling::count;
+use crate::flag::Flag;
 use crate::sql::{
     DISCREPANCY_FORGET, DISCREPANCY_INSERT, DISCREPANCY_SELECT, RECONCILE_FORGET, RECONCILE_INSERT,
     RECONCILE_SELECT,
 };
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::diagnostic::cut;
+use crate::table::numbers::count;
 
 /// Maximum number of discrepancies listed per check. All are counted.
 pub const NAMED_MAX: u32 = 1000;

@@ -3,8 +3,8 @@
 //! Timestamps are text in the form `YYYY-MM-DD HH:MM:SS.ffffff`, in the session time zone. A payload that is
 //! shorter than its `payload_bytes` was truncated.
 //!
-//! This file has only the types. The queries are methods of [`Outbox`](crate::Outbox), [`Inbox`](crate::Inbox)
-//! and [`Database`](crate::Database).
+//! This file has only the types. The queries are methods of [`Outbox`](crate::outbox::Outbox), [`Inbox`](crate::inbox::Inbox)
+//! and [`Database`](crate::driver::Database).
 
 use std::time::Duration;
 

@@ -8,7 +8,7 @@
 //! A page reads a fixed number of rows, and the scan's conditions are a column of the result, not a WHERE clause.
 //! So each page costs the same however few rows match, and a page without matches is not the end of the table.
 //!
-//! A result row has: whether the row matches, its age, the key's columns, and the requested columns. `walk/cell.rs`
+//! A result row has: whether the row matches, its age, the key's columns, and the requested columns. `driver/cell.rs`
 //! selects and decodes the values.
 //!
 //! The scan of an outbox, in `outbox/queries/walk.rs`, shares [`Page`] and [`Position`], and returns [`OutboxRow`]s.
@@ -20,23 +20,21 @@ use consign_core::event::Event;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
+use crate::driver::catalog;
+use crate::driver::cell::{CellForm, StorageClass};
 use crate::driver::database::Database;
 use crate::driver::dialect::Dialect;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, ColumnKey, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::relay::settling::count;
+use crate::flag::{Flag, enabled_flags};
 use crate::sql::ROW_WALK;
 use crate::statement::LIST_MAX;
-use crate::statement::flag::{Flag, enabled_flags};
-use crate::statement::rendered::Sql;
-use crate::table::introspection::{Column, ColumnKind, Index, TableShape, catalog};
+use crate::table::introspection::{Column, ColumnKind, Index, TableShape};
 use crate::table::mapping::{Identifier, MarkerMapping, Names};
+use crate::table::numbers::count;
 
-mod cell;
-
-pub(crate) use cell::CellForm;
-use cell::StorageClass;
-pub use cell::{Cell, plain_number};
+pub use crate::driver::cell::{Cell, plain_number};
 
 /// The result column that says whether the row matches the scan's conditions.
 const MATCHES_COLUMN: usize = 0;
@@ -44,23 +42,6 @@ const MATCHES_COLUMN: usize = 0;
 const AGE_COLUMN: usize = 1;
 /// Number of result columns that precede the table's own.
 const LEADING_COLUMNS: usize = 2;
-
-/// What a driver declares for table scans. The functions take a column's declared type in lower case.
-#[derive(Debug)]
-pub(crate) struct Scanning {
-    /// Returns the form in which a column's values are selected.
-    pub(crate) form: fn(ColumnKind, &str) -> CellForm,
-    /// Returns whether the type sorts in the order of its comparisons, which paging needs.
-    pub(crate) is_ordered: fn(&str) -> bool,
-    /// The hidden key of a table that declares none.
-    pub(crate) row_id: Option<&'static str>,
-    /// Whether an index serves `(a, b) > (?, ?)`. Otherwise it serves only the equivalent with OR.
-    pub(crate) seeks_by_row: bool,
-    /// Whether each value has its own type, whatever its column declares.
-    pub(crate) has_storage_classes: bool,
-    /// Returns the length, in parentheses, that must follow the column in an index if it cannot be indexed whole.
-    pub(crate) index_prefix: fn(&Column) -> &'static str,
-}
 
 /// The key of a row, column by column. An empty position precedes all rows. On SQLite, an extra last element
 /// holds each value's storage class, because SQLite sorts by class first.

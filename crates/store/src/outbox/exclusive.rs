@@ -28,11 +28,11 @@ use super::relay::leader_lease::LeaderLease;
 use super::relay::leadership::Leadership;
 use super::relay::settle;
 use super::relay::settling::BatchSelection;
-use crate::SourceOutbox;
 use crate::driver::database::{Backend, Database};
+use crate::driver::rendered::Sql;
+use crate::flag::Flag;
+use crate::outbox::source::SourceOutbox;
 use crate::sql;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use unclaimed::Unclaimed;
 
 /// How often a standby checks the leader lease while no event is due.

@@ -36,8 +36,8 @@ use consign_core::lease::ClaimRequest;
 use consign_core::ports::Claimed;
 use consign_core::relay::DeadHead;
 
+use crate::flag::Flag;
 use crate::outbox::row::StoredRow;
-use crate::statement::flag::Flag;
 use crate::table::introspection::{ColumnKind, TableShape};
 
 /// Settings for ordered claims.

@@ -7,15 +7,15 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::Database;
 use crate::driver::dialect::Dialect;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
+use crate::driver::{Database, catalog};
 use crate::findings::fix_sql;
+use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::sql::INTROSPECT_ORDER_INDEX;
-use crate::statement::flag::Flag;
-use crate::table::introspection::{ColumnKind, TableShape, catalog};
+use crate::table::introspection::{ColumnKind, TableShape};
 use crate::table::mapping::OutboxMapping;
 
 /// Whether an outbox has the order index.

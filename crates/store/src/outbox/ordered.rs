@@ -20,9 +20,12 @@ use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 
+use crate::driver::catalog::index_on;
 use crate::driver::database::{Backend, Database};
+use crate::driver::rendered::Sql;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::outbox::order::{OrderSettings, index_columns};
 use crate::outbox::prepared::Prepared;
@@ -30,11 +33,8 @@ use crate::sql::{
     FOLLOWER_PAGE, FOLLOWER_WAKE, ORDERED_CHAIN, ORDERED_CHAINS, ORDERED_DEFER, ORDERED_DEFER_LOCK,
     ORDERED_LOCK, ORDERED_PAGE, ORDERED_SCAN, ORDERED_SCAN_CHAINS,
 };
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::cache::Cached;
 use crate::table::introspection::TableShape;
-use crate::table::introspection::catalog::index_on;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
 mod claim;

@@ -9,10 +9,15 @@ use std::sync::atomic::AtomicBool;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 
+use crate::driver::catalog;
+use crate::driver::catalog::index_on;
 use crate::driver::database::Purpose;
+use crate::driver::ids::Ids;
+use crate::driver::rendered::Sql;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::findings::{ids, missing_columns_fix, names, status_column};
+use crate::findings::{ids, missing_columns_fix, names};
+use crate::flag::Flag;
 use crate::operators::retention::{Keeping, OnSent};
 use crate::outbox::order_index::OrderIndex;
 use crate::outbox::relay::attempts::AttemptLogger;
@@ -21,18 +26,12 @@ use crate::outbox::relay::leader_lease::LeaderLease;
 use crate::outbox::relay::read_back::ReadBack;
 use crate::outbox::relay::rejected_rows::RejectedRows;
 use crate::sql;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
-use crate::table::ids::Ids;
-use crate::table::introspection::catalog::{self, index_on};
 use crate::table::introspection::{Column, ColumnKind, TableShape};
-use crate::table::mapping::{Names, OUTBOX_REQUIRED, OutboxMapping, Statuses};
+use crate::table::mapping::{Names, OUTBOX_REQUIRED, OutboxMapping, PENDING_INDEX, Statuses};
+use crate::table::status_column;
 
 /// The column that reserves space for the values that relays add to a row; see `create_outbox_event.sql`.
 pub(crate) const PADDING_COLUMN: &str = "consign_room";
-
-/// The columns of the index from which claims read.
-const PENDING_INDEX: [&str; 3] = ["status", "available_at", "event_id"];
 
 /// The definition of an outbox table, and the statements rendered for it.
 #[derive(Debug)]

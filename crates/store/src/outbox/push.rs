@@ -12,14 +12,13 @@ use consign_core::ports::StoreError;
 
 use crate::driver::Backend;
 use crate::driver::session::Session;
+use crate::flag::status_flags;
 use crate::operators::criteria::Criteria;
-use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::settling::count;
+use crate::outbox::{Outbox, pushed_payload};
 use crate::sql::PUSH_COUNT;
-use crate::statement::flag::status_flags;
 use crate::table::append::{AppendError, Appended};
-use crate::table::pushed_payload;
+use crate::table::numbers::count;
 
 /// The rows of one status, divided into pushed messages and the service's own events.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

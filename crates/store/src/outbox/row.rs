@@ -10,7 +10,8 @@ use consign_core::event::{Aggregate, Event, EventId, REPEAT};
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::settle::Settlement;
 
-use crate::table::{headers, pushed_payload};
+use crate::outbox::pushed_payload;
+use crate::table::headers;
 
 /// A claimed row as read from the database, with text still undecoded.
 #[derive(Clone, Debug, Default)]

@@ -15,9 +15,10 @@
 //! - The retry table: `copies` copies rows to it, `copy_facts` looks up the rows of copies, and `follow` updates them.
 //! - Operators: `state` has the table's state, `kept` serves their queries, and `trace` explains single rows.
 //!   `survey` serves `consign init`, `latest` serves `consign preview`, and `listing` serves `consign sql`. `sample`
-//!   reads the rows that `init` and `doctor` compare with the settings.
+//!   reads the rows that `init` and `doctor` compare with the settings, and `checks` has the findings.
 
 mod blockers;
+pub mod checks;
 mod claim;
 mod columns;
 mod copies;
@@ -66,10 +67,10 @@ use super::order::OrderSettings;
 use super::ordered::OrderedOutbox;
 use super::relay::leadership::Leadership;
 use super::relay::settling::BatchSelection;
+use crate::driver::catalog;
 use crate::driver::database::{Backend, Database};
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
 pub use expression::SqlExpression;
 pub use state::{ExistingRows, Intake, IntakeStatus, PassedBy, StrandedRows};

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use consign_core::ports::StoreError;
 
 use super::{render, with_index_names};
+use crate::driver::catalog;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
+use crate::flag::{Flag, enabled_flags};
 use crate::sql::{ADD_COMPARISON_COLUMN, CREATE_CONSUMED_OPERATION, EXTEND_CONSUMED_OPERATION};
-use crate::statement::flag::{Flag, enabled_flags};
-use crate::table::introspection::catalog;
 use crate::table::mapping::{ComparisonColumn, Identifier, MARKER_OPTIONAL, MarkerMapping};
 
 /// Returns the statement that creates the marker table or adds its optional columns; `None` if it is

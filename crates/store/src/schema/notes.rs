@@ -3,11 +3,11 @@
 //! `schema.rs` adds these *notes* to a migration's plan, for the operator to read first. They never stop a
 //! migration.
 
-use super::steps::Features;
+use crate::driver::catalog;
+use crate::driver::migration::Features;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::findings::names;
-use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
 
 /// Returns a note if a source table is missing.

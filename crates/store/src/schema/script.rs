@@ -14,10 +14,10 @@ use consign_core::ports::StoreError;
 use super::render;
 use crate::driver::dialect::Dialect;
 use crate::driver::dialect_named;
+use crate::flag::{Flag, enabled_flags};
 use crate::outbox::prepared::PADDING_COLUMN;
 use crate::outbox::relay::attempts::INLINE_COLUMNS;
 use crate::sql::{self, File};
-use crate::statement::flag::{Flag, enabled_flags};
 use crate::table::mapping::{Identifier, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED};
 
 /// The version of the tables that this release creates. Version 0 is a database without them.

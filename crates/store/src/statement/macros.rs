@@ -23,7 +23,7 @@ impl Macros {
 
     /// Expands the macro at the start of `line`, which follows an `@`. Returns its body and the rest of the
     /// line, or `None` if there is no such macro.
-    pub(super) fn expand<'l>(&self, line: &'l str) -> Option<(String, &'l str)> {
+    pub(crate) fn expand<'l>(&self, line: &'l str) -> Option<(String, &'l str)> {
         let (name, rest) = super::split_name(line);
         let (parameters, body) = self.0.get(name)?;
         if parameters.is_empty() {

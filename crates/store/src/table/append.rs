@@ -7,9 +7,9 @@ use bytes::Bytes;
 use consign_core::event::{EventId, InvalidEvent, NewEvent};
 use consign_core::ports::StoreError;
 
-use crate::outbox::relay::settling::micros;
 use crate::table::headers;
 use crate::table::introspection::{ColumnKind, TableShape};
+use crate::table::numbers::micros;
 
 /// Why an event was not appended. After any error the producer's transaction must be rolled back.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -4,12 +4,8 @@
 //! The table may store that id as text, as a number, or as a 16-byte UUID. Statements bind ids in the
 //! column's own type, so that they can use its index.
 
-use crate::statement::flag::Flag;
+use crate::flag::Flag;
 use crate::table::introspection::{Column, ColumnKind};
-
-mod column;
-
-pub(crate) use column::Ids;
 
 /// The id settings of an outbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

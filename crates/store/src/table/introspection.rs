@@ -2,14 +2,12 @@
 //!
 //! An application's table may rename columns and lack optional ones, so statements are rendered from its
 //! [`TableShape`]. A *standard column* is one that consign knows, and its *standard name* is its default name,
-//! such as `event_id`. `introspection/catalog.rs` reads these types from the database.
+//! such as `event_id`. `driver/catalog.rs` reads these types from the database.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::statement::flag::{Flag, enabled_flags};
+use crate::flag::{Flag, enabled_flags};
 use crate::table::ids::{IdKind, UuidBytes};
-
-pub mod catalog;
 
 /// consign's own column that preserves a producer's delay across retries; see `settle_retry.sql`.
 pub(crate) const DELAY_COLUMN: &str = "consign_delay";

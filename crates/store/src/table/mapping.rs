@@ -11,7 +11,7 @@ use std::ops::Index;
 
 use consign_core::value::ValueType;
 
-use crate::statement::flag::Flag;
+use crate::flag::Flag;
 use crate::table::ids::IdSettings;
 
 mod statuses;
@@ -271,6 +271,15 @@ pub const OUTBOX_OPTIONAL: [&str; 10] = [
     "last_outcome",
     "sent_at",
 ];
+
+/// The columns of the index that claims and sweeps read.
+pub(crate) const PENDING_INDEX: [&str; 3] = ["status", "available_at", "event_id"];
+
+/// The length of the status column in a new outbox, in characters.
+pub(crate) const STATUS_LENGTH: usize = 16;
+
+/// The columns that hold the application's own data, which a migration cannot add.
+pub(crate) const OUTBOX_CONTENT: [&str; 3] = ["event_id", "event_type", "payload"];
 
 /// The columns every marker table has.
 pub const MARKER_REQUIRED: [&str; 3] = ["consumer_name", "business_key", "event_id"];

@@ -25,13 +25,13 @@ use crate::driver::database::{Backend, Database, Purpose};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Insertion, Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::relay::settling::micros;
 use crate::sql::{
     File, TRANSACTION_CONFIRM, TRANSACTION_ENDED, TRANSACTION_FENCE, TRANSACTION_FORGET, TRANSACTION_LOOK,
     TRANSACTION_MARK, TRANSACTION_NOW, TRANSACTION_PUT_OFF, TRANSACTION_STANDING, TRANSACTION_UNCONFIRMED,
     TRANSACTION_UNFOUND,
 };
 use crate::statement::LIST_MAX;
+use crate::table::numbers::micros;
 use crate::transaction::{LocalMarkers, MarkerKeeping, MarkerRow, StoredTransaction, marker, put_off};
 
 /// The markers in `consign_transaction`. Clones share the same connections.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use consign_store::mapping::MarkerMapping;
-use consign_store::statement::Statement;
+use consign_store::outbox::listing::Statement;
 use consign_store::{PayloadColumn, Schema};
 use sqlx::{AssertSqlSafe, Executor, SqlSafeStr};
 

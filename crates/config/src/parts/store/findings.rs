@@ -77,15 +77,18 @@ impl Store {
             // The rows cannot be read while the config does not fit the table.
             if findings.iter().all(|finding| finding.code != "append-only-table") {
                 findings.extend(
-                    consign_store::operators::source::contradictions::contradiction_findings(
+                    consign_store::outbox::source::checks::contradictions::contradiction_findings(
                         store.database(),
                         table,
                     )
                     .await?,
                 );
                 findings.extend(
-                    consign_store::operators::source::sequence::sequence_finding(store.database(), table)
-                        .await?,
+                    consign_store::outbox::source::checks::sequence::sequence_finding(
+                        store.database(),
+                        table,
+                    )
+                    .await?,
                 );
             }
             if config.destinations.values().any(|destination| destination.imitates_debezium()) {

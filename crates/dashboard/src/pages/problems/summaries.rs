@@ -371,9 +371,9 @@ mod tests {
         "store/src/driver/postgres/sql/check_table.sql",
         "store/src/findings/unclaimable.rs",
         "store/src/inbox/cutoff.rs",
-        "store/src/operators/source.rs",
-        "store/src/operators/source/deletes.rs",
-        "store/src/operators/source/marker.rs",
+        "store/src/outbox/source/checks.rs",
+        "store/src/outbox/source/checks/deletes.rs",
+        "store/src/outbox/source/checks/marker.rs",
     ];
     /// The codes in those sources that only `doctor` shows.
     const NO_PROBLEMS: [&str; 7] = [

@@ -425,7 +425,7 @@ impl Driver for Database {
         async { Ok(Box::new((self.clone(), self.pools.open_dedicated().await?)) as Dedicated) }.boxed()
     }
 
-    fn for_requests(&self, connections: u32, silent_max: Duration) -> crate::Database {
+    fn for_requests(&self, connections: u32, silent_max: Duration) -> crate::driver::Database {
         let sessions = Sessions {
             request_idle_seconds: Some(silent_max.as_secs().max(1)),
             ..Sessions::new(self.pools.unit_timeout)
@@ -433,12 +433,12 @@ impl Driver for Database {
         Self { pools: Arc::new(self.pools.with_handlers(sessions, connections)), ..self.clone() }.into()
     }
 
-    fn within_bound(&self, servers: &Servers, key: &LoginKey) -> Option<crate::Database> {
+    fn within_bound(&self, servers: &Servers, key: &LoginKey) -> Option<crate::driver::Database> {
         let pools = self.pools.within_bound(Sessions::new(self.pools.unit_timeout), &servers.login(key));
         Some(Self { pools: Arc::new(pools), ..self.clone() }.into())
     }
 
-    fn with_own_permits(&self, connections: u32) -> Option<crate::Database> {
+    fn with_own_permits(&self, connections: u32) -> Option<crate::driver::Database> {
         Some(Self { pools: Arc::new(self.pools.with_own_permits(connections)), ..self.clone() }.into())
     }
 

@@ -20,13 +20,14 @@ use consign_core::ports::{EachError, StoreError};
 use consign_core::value::Value;
 use futures_util::FutureExt;
 
+use crate::driver::catalog;
 use crate::driver::mysql::each::insert::InsertPlan;
 use crate::driver::mysql::each::update::UpdatePlan;
 use crate::driver::mysql::introspection::{engine, has_triggers};
 use crate::driver::session::{Query, Session};
+use crate::driver::transaction::TransactionState;
 use crate::driver::unit::UnitError;
-use crate::inbox::transaction::TransactionState;
-use crate::table::introspection::{ColumnKind, Index, TableShape, catalog};
+use crate::table::introspection::{ColumnKind, Index, TableShape};
 use crate::table::mapping::{Identifier, Names};
 
 mod insert;

@@ -1,6 +1,6 @@
 //! The `doctor` checks for a MySQL server and its tables.
 //!
-//! `crate::findings` has the checks for all databases, and calls these through [`Checks`]. Columns are looked up
+//! The outbox and the inbox have the checks for all databases, and call these through [`Checks`]. Columns are looked up
 //! by their default names, which a *mapping* from the config translates. A *shape* is the table's actual list of
 //! columns.
 //!
@@ -17,17 +17,14 @@ use sqlx::{AssertSqlSafe, MySqlConnection, Row, query, raw_sql};
 
 use super::DIALECT;
 use super::statements::Link;
+use crate::driver::catalog::AlterTarget;
+use crate::driver::checks::{ANOTHER_COLUMN, CheckedStatement, Checks, subject};
 use crate::driver::mysql::connection::Database;
 use crate::driver::mysql::introspection;
 use crate::driver::mysql::privileges::Privileges;
-use crate::driver::unit::Pending;
-use crate::driver::unit::UnitError;
-use crate::findings::Checks;
-use crate::findings::{ANOTHER_COLUMN, subject};
-use crate::inbox::check::CheckedStatement;
+use crate::driver::rendered::Sql;
+use crate::driver::unit::{Pending, UnitError};
 use crate::sql::CLAIM_SELECT;
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog::AlterTarget;
 use crate::table::introspection::{Column, ColumnKind, Index, TableShape, Unit};
 use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
 
@@ -106,11 +103,11 @@ impl Checks for Link<'_> {
 }
 
 impl Database {
-    /// Checks the server and consign's session settings. See [`crate::Database::findings`].
+    /// Checks the server and consign's session settings. See [`crate::driver::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
         let started = Instant::now();
         let server = self.clone();
-        let database = crate::Database::from(self.clone());
+        let database = crate::driver::Database::from(self.clone());
         let reading = database.read(move |session| {
             async move {
                 let connection = session.sqlx::<MySqlConnection>();

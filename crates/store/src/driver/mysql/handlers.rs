@@ -9,10 +9,10 @@ use sqlx::{AssertSqlSafe, Executor, SqlSafeStr, Statement};
 
 use super::statements::Link;
 use crate::driver::Statements;
+use crate::driver::handlers::{Handlers, Plans};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::Pending;
-use crate::inbox::handlers::{Handlers, Plans};
-use crate::statement::rendered::Sql;
 
 impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {

@@ -11,14 +11,14 @@ use super::DIALECT;
 use super::kept_clauses::CatalogColumn;
 use super::statements::Link;
 use crate::driver::Statements;
+use crate::driver::catalog::{
+    AlterTarget, Catalog, KeptClauses, TableKind, automatic_columns, introspect_table,
+};
 use crate::driver::failure::{is_missing, store_error};
 use crate::driver::mysql::privileges::Privileges;
 use crate::driver::session::Session;
 use crate::driver::unit::Pending;
 use crate::sql::INTROSPECT_TABLE;
-use crate::table::introspection::catalog::{
-    AlterTarget, Catalog, KeptClauses, TableKind, automatic_columns, introspect_table,
-};
 use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, Unit};
 use crate::table::mapping::Identifier;
 

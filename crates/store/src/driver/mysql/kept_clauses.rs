@@ -3,7 +3,7 @@
 //! MariaDB reports defaults and expressions as SQL. MySQL reports a literal without its quotes. It marks an
 //! expression with `DEFAULT_GENERATED`, omits its parentheses, and escapes it like the content of a string.
 
-use crate::table::introspection::catalog::KeptClauses;
+use crate::driver::catalog::KeptClauses;
 
 /// The catalog's values for one column.
 #[derive(Default)]

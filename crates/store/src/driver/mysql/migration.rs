@@ -10,15 +10,14 @@
 use consign_core::ports::StoreError;
 use futures_util::{FutureExt, TryFutureExt};
 
+use super::connection;
 use super::statements::Link;
-use super::{Database, connection};
+use crate::driver::catalog;
+use crate::driver::migration::{Features, Migrations, Rebuilds, Step, rebuild_not_allowed};
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
-use crate::schema::steps::{Features, Migrations, rebuild_not_allowed};
-use crate::schema::{PayloadColumn, Rebuilds, Schema, Step};
 use crate::sql::{INTROSPECT_SERVER, INTROSPECT_TABLE};
-use crate::table::introspection::catalog;
-use crate::table::mapping::{Identifier, OutboxMapping};
+use crate::table::mapping::Identifier;
 
 const DEFAULT: &str = "ALGORITHM = DEFAULT";
 const INSTANT: &str = "ALGORITHM = INSTANT";
@@ -29,14 +28,6 @@ const ONLINE: &str = "ALGORITHM = INPLACE, LOCK = NONE";
 enum Writes {
     Blocked,
     Continue,
-}
-
-impl Schema<Database> {
-    /// Adds the outbox table and the attempt log.
-    #[must_use]
-    pub fn with_outbox(self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
-        self.with_events(mapping, payload)
-    }
 }
 
 impl Migrations for Link<'_> {

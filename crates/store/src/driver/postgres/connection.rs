@@ -175,7 +175,7 @@ impl Database {
             }
         }
         if options.schema.is_some() {
-            crate::Database::from(self.clone()).run(CREATE_SCHEMA).await?;
+            crate::driver::Database::from(self.clone()).run(CREATE_SCHEMA).await?;
         }
         Ok(())
     }
@@ -427,13 +427,13 @@ impl Driver for Database {
         async { Ok(Box::new((self.clone(), self.pools.open_dedicated().await?)) as Dedicated) }.boxed()
     }
 
-    fn for_requests(&self, connections: u32, silent_max: Duration) -> crate::Database {
+    fn for_requests(&self, connections: u32, silent_max: Duration) -> crate::driver::Database {
         let mut sessions = self.pools.server().clone();
         sessions.begin_handler = format!("{}; {}", sessions.begin_handler, idle_limit(silent_max));
         Self { pools: Arc::new(self.pools.with_handlers(sessions, connections)) }.into()
     }
 
-    fn within_bound(&self, servers: &Servers, key: &LoginKey) -> Option<crate::Database> {
+    fn within_bound(&self, servers: &Servers, key: &LoginKey) -> Option<crate::driver::Database> {
         let mut sessions = self.pools.server().clone();
         // Outboxes in other schemas may now use the same connections, but must not share prepared statements.
         if let Some(schema) = &sessions.options.schema {
@@ -442,7 +442,7 @@ impl Driver for Database {
         Some(Self { pools: Arc::new(self.pools.within_bound(sessions, &servers.login(key))) }.into())
     }
 
-    fn with_own_permits(&self, connections: u32) -> Option<crate::Database> {
+    fn with_own_permits(&self, connections: u32) -> Option<crate::driver::Database> {
         Some(Self { pools: Arc::new(self.pools.with_own_permits(connections)) }.into())
     }
 

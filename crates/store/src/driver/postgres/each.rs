@@ -19,12 +19,12 @@ use sqlx::{AssertSqlSafe, PgConnection, Row, raw_sql};
 
 use super::connection::Sessions;
 use super::parameters::{input_bytes, replace_placeholders};
-use crate::Database;
+use crate::driver::Database;
 use crate::driver::failure::store_error;
+use crate::driver::handlers::Plans;
 use crate::driver::session::Session;
+use crate::driver::transaction::TransactionState;
 use crate::driver::unit::UnitError;
-use crate::inbox::handlers::Plans;
-use crate::inbox::transaction::TransactionState;
 
 mod update;
 
@@ -58,14 +58,14 @@ pub(super) async fn in_one_block(
         let pools = Arc::clone(&database.pools);
         let owned_statement = statement.clone();
         let flat_values = values.concat();
-        let prepared = Arc::clone(open.prepared());
+        let plans = Arc::clone(open.plans());
         let is_first_use = open.record_statement(sql);
         let step = open.step(move |session| {
             async move {
                 if is_first_use {
                     session.refresh_parameter_types(owned_statement.sql()).await?;
                 }
-                run_block(session, pools.server(), &prepared.plans, &owned_statement, &flat_values).await
+                run_block(session, pools.server(), &plans, &owned_statement, &flat_values).await
             }
             .boxed()
         });

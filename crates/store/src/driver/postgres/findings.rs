@@ -1,7 +1,7 @@
 //! The `doctor` checks for a PostgreSQL server and its tables. Most of them are in `sql/check_*.sql`.
 //!
 //! Each such query returns one finding per row. To add a check, add it to the query, and its code to [`CODES`].
-//! `crate::findings` has the checks for all databases, and calls these through [`Checks`].
+//! The outbox and the inbox have the checks for all databases, and call these through [`Checks`].
 
 use std::time::Instant;
 
@@ -12,21 +12,21 @@ use futures_util::FutureExt;
 
 use super::statements::Link;
 use super::{DIALECT, Database};
+use crate::driver::catalog::AlterTarget;
+use crate::driver::checks::{
+    ANOTHER_COLUMN, CheckedStatement, Checks, MIGRATE, ROW_SECURITY, clock, has_error, subject,
+};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
-use crate::findings::{
-    ANOTHER_COLUMN, Checks, MIGRATE, ROW_SECURITY, clock, has_error, status_column, subject,
-};
-use crate::inbox::check::CheckedStatement;
+use crate::flag::Flag;
 use crate::sql::{
     CHECK_GRANTS, CHECK_MARKERS, CHECK_OUTBOX, CHECK_SEQUENCE, CHECK_SERVER, CHECK_STATUS, CHECK_TABLE, File,
     SESSION_DEFAULTS, SESSION_FACTS,
 };
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog::AlterTarget;
 use crate::table::introspection::{Column, Index, TableShape};
 use crate::table::mapping::{Identifier, MarkerMapping, Names, OutboxMapping};
+use crate::table::status_column;
 
 mod statement;
 
@@ -81,7 +81,7 @@ impl Database {
     /// Returns the settings that a new config should have.
     pub async fn session_defaults(&self) -> Result<SessionDefaults, StoreError> {
         let select = query(&Sql::own(DIALECT, SESSION_DEFAULTS)).once();
-        let database = crate::Database::from(self.clone());
+        let database = crate::driver::Database::from(self.clone());
         let row =
             database.read(|session| async move { Ok(select.fetch_one(session).await?) }.boxed()).await?;
         let text =
@@ -93,11 +93,11 @@ impl Database {
         })
     }
 
-    /// Checks the server and consign's session settings. See [`crate::Database::findings`].
+    /// Checks the server and consign's session settings. See [`crate::driver::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
         let started = Instant::now();
         let server = self.clone();
-        let database = crate::Database::from(self.clone());
+        let database = crate::driver::Database::from(self.clone());
         let reading = database.read(move |session| {
             async move {
                 let facts = query(&session.own(SESSION_FACTS)).once().fetch_one(session).await?;

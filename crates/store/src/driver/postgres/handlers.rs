@@ -11,10 +11,10 @@ use futures_util::FutureExt;
 
 use super::statements::Link;
 use crate::driver::Statements;
+use crate::driver::handlers::{Handlers, Plans};
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
 use crate::driver::unit::Pending;
-use crate::inbox::handlers::{Handlers, Plans};
-use crate::statement::rendered::Sql;
 
 impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {

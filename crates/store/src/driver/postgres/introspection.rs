@@ -9,17 +9,17 @@ use futures_util::FutureExt;
 use super::DIALECT;
 use super::statements::Link;
 use crate::driver::Statements;
+use crate::driver::catalog::new_index::IndexBuild;
+use crate::driver::catalog::{Catalog, TableKind, introspect_table};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
 use crate::sql::{
     EXPLAIN_CLAIM, INTROSPECT_COLUMNS, INTROSPECT_INDEXES, INTROSPECT_PARTITIONS, INTROSPECT_SPELLING,
     INTROSPECT_TABLE,
 };
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog::{Catalog, TableKind, introspect_table};
 use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, TableShape, Unit};
 use crate::table::mapping::{Identifier, OutboxMapping};
-use crate::table::new_index::IndexBuild;
 
 /// Makes the planner use an ordered index if one applies, however small the table is.
 const PREFER_ORDER: &str = "SET LOCAL enable_seqscan = off; SET LOCAL enable_sort = off; SET LOCAL enable_incremental_sort = off; SET LOCAL jit = off";

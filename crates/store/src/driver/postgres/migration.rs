@@ -11,18 +11,17 @@ use futures_util::{FutureExt, TryFutureExt};
 use sqlx::error::DatabaseError;
 use sqlx::{AssertSqlSafe, Row, raw_sql};
 
+use super::DIALECT;
 use super::options::quoted;
 use super::statements::Link;
-use super::{DIALECT, Database};
 use crate::driver::Statements;
+use crate::driver::catalog::introspect_table;
+use crate::driver::migration::{Features, Migrations, Rebuilds, Step};
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
 use crate::driver::unit::{Pending, UnitError};
-use crate::schema::steps::{Features, Migrations};
-use crate::schema::{PayloadColumn, Rebuilds, Schema, Step};
 use crate::sql::{INTROSPECT_INVALID_INDEXES, INTROSPECT_SCHEMA, INTROSPECT_STORAGE, MIGRATE_LOCK};
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog::introspect_table;
-use crate::table::mapping::{Identifier, OutboxMapping};
+use crate::table::mapping::Identifier;
 
 /// A migration waits up to 30 seconds for another one.
 const LOCK_TRIES: u32 = 300;
@@ -33,14 +32,6 @@ const LOCK_INTERVAL: Duration = Duration::from_millis(100);
 const BEGIN: &str = "BEGIN; SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeout = 0;";
 
 const CREATE_INDEX: &str = "CREATE INDEX ON ";
-
-impl Schema<Database> {
-    /// Adds the outbox table and the attempt log.
-    #[must_use]
-    pub fn with_outbox(self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
-        self.with_events(mapping, payload)
-    }
-}
 
 impl Migrations for Link<'_> {
     fn lock_schema(&mut self) -> Pending<'_, ()> {

@@ -1,9 +1,10 @@
 //! How the table scans of `consign reconcile` read PostgreSQL's types.
 //!
-//! `operators/walk.rs` runs the scans, and explains the fields of [`Scanning`]. A [`CellForm`] says how to select and
+//! `operators/walk.rs` runs the scans, for which this file fills in [`Scanning`]. A [`CellForm`] says how to select and
 //! decode a column so that no information is lost.
 
-use crate::operators::walk::{CellForm, Scanning};
+use crate::driver::cell::CellForm;
+use crate::driver::dialect::Scanning;
 use crate::table::introspection::ColumnKind;
 
 pub(super) const SCANNING: Scanning = Scanning {

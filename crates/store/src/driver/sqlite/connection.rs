@@ -314,7 +314,7 @@ impl Driver for Database {
     }
 
     /// The file has one writer at a time, so a separate pool would gain nothing.
-    fn for_requests(&self, _: u32, _: Duration) -> crate::Database {
+    fn for_requests(&self, _: u32, _: Duration) -> crate::driver::Database {
         self.clone().into()
     }
 

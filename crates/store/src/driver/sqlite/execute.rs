@@ -10,10 +10,10 @@ use consign_core::value::Value;
 use futures_util::{FutureExt, TryStreamExt};
 use sqlx::{AssertSqlSafe, Either, Executor, SqlSafeStr, SqliteConnection, Statement as _, query};
 
+use crate::driver::handlers::Plans;
 use crate::driver::sqlite::value::{SqliteQuery, bind_value};
+use crate::driver::transaction::TransactionState;
 use crate::driver::unit::UnitError;
-use crate::inbox::handlers::Plans;
-use crate::inbox::transaction::TransactionState;
 
 /// Maximum number of runs per script; a power of two. More would save little and prepare more statements.
 const RUNS_MAX: usize = 16;
@@ -71,14 +71,14 @@ pub(super) async fn in_runs(
     statement: &Statement,
     values: &[&[Value]],
 ) -> Result<Vec<u64>, EachError> {
-    let prepared = Arc::clone(open.prepared());
+    let plans = Arc::clone(open.plans());
     let sql = statement.sql().to_owned();
     let values: Vec<Vec<Value>> = values.iter().map(|values| values.to_vec()).collect();
     let step = open.step(move |session| {
         async move {
             let mut rows = Vec::with_capacity(values.len());
             let connection = session.sqlx();
-            let ran = run_each(connection, &prepared.plans, &sql, &values, &mut rows).await;
+            let ran = run_each(connection, &plans, &sql, &values, &mut rows).await;
             Ok((rows, ran))
         }
         .boxed()

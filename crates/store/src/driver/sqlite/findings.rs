@@ -1,6 +1,6 @@
 //! The `doctor` checks for a SQLite file and its tables.
 //!
-//! `crate::findings` has the checks for all databases, and calls these through [`Checks`]. Several concern
+//! The outbox and the inbox have the checks for all databases, and call these through [`Checks`]. Several concern
 //! *affinity*: unless a column is declared as text or blob, SQLite converts text that looks like a number.
 
 use std::time::Instant;
@@ -13,15 +13,13 @@ use sqlx::{AssertSqlSafe, Row, SqliteConnection, query, raw_sql};
 
 use super::DIALECT;
 use super::statements::Link;
+use crate::driver::catalog::AlterTarget;
+use crate::driver::checks::{ANOTHER_COLUMN, Checks, SKEW_MICROS_MAX, clock_skew, subject};
+use crate::driver::rendered::Sql;
 use crate::driver::sqlite::connection::Database;
 use crate::driver::sqlite::{introspection, place};
-use crate::driver::unit::Pending;
-use crate::driver::unit::UnitError;
-use crate::findings::Checks;
-use crate::findings::{ANOTHER_COLUMN, SKEW_MICROS_MAX, clock_skew, subject};
+use crate::driver::unit::{Pending, UnitError};
 use crate::sql::CLAIM_SELECT;
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog::AlterTarget;
 use crate::table::introspection::{Column, ColumnKind, Index, TableShape};
 use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
 
@@ -52,11 +50,11 @@ impl Checks for Link<'_> {
 const SYNCHRONOUS_FULL: i64 = 2;
 
 impl Database {
-    /// Checks the file and consign's session settings. See [`crate::Database::findings`].
+    /// Checks the file and consign's session settings. See [`crate::driver::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
         let started = Instant::now();
         let file = self.path().display().to_string();
-        let database: crate::Database = self.clone().into();
+        let database: crate::driver::Database = self.clone().into();
         let reading = database.read(move |session| {
             async move { file_findings(session.sqlx(), &file, process_micros, started).await }.boxed()
         });

@@ -8,8 +8,8 @@ use futures_util::FutureExt;
 use sqlx::{AssertSqlSafe, Executor, SqlSafeStr, Statement};
 
 use super::statements::Link;
+use crate::driver::handlers::{Handlers, Plans};
 use crate::driver::unit::Pending;
-use crate::inbox::handlers::{Handlers, Plans};
 
 impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {

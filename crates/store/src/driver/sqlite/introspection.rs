@@ -9,8 +9,8 @@ use sqlx::sqlite::SqliteRow;
 use sqlx::{Row, SqliteConnection, query};
 
 use super::statements::Link;
+use crate::driver::catalog::{Catalog, TableKind};
 use crate::driver::unit::Pending;
-use crate::table::introspection::catalog::{Catalog, TableKind};
 use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, Unit};
 use crate::table::mapping::Identifier;
 

@@ -6,21 +6,11 @@
 
 use futures_util::{FutureExt, TryFutureExt};
 
+use super::connection;
 use super::statements::Link;
-use super::{Database, connection};
 use crate::driver::Statements;
+use crate::driver::migration::{Features, Migrations, Rebuilds, Step};
 use crate::driver::unit::Pending;
-use crate::schema::steps::{Features, Migrations};
-use crate::schema::{PayloadColumn, Rebuilds, Schema, Step};
-use crate::table::mapping::OutboxMapping;
-
-impl Schema<Database> {
-    /// Adds the outbox table and the attempt log.
-    #[must_use]
-    pub fn with_outbox(self, mapping: OutboxMapping) -> Self {
-        self.with_events(mapping, PayloadColumn::default())
-    }
-}
 
 impl Migrations for Link<'_> {
     fn lock_schema(&mut self) -> Pending<'_, ()> {

@@ -192,7 +192,7 @@ impl ParkedDraft {
             attempts: i64::from(parked.attempts),
             aggregate,
             version: parked.step.map(|(_, version)| version),
-            delay_micros: crate::outbox::relay::settling::micros(parked.delay),
+            delay_micros: crate::table::numbers::micros(parked.delay),
             message: MessageDraft::new(parked.message),
         })
     }

@@ -24,16 +24,16 @@ use super::LeaderTable;
 use super::take::lock_due_rows;
 use super::unclaimed::UnclaimedKey;
 use crate::driver::database::{Database, LONG_LIST, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::outbox::relay::claim::{DueRow, into_claims, mark, read_unclaimed, rows_that_fit};
 use crate::outbox::relay::leader_lease::hex;
 use crate::outbox::relay::leadership::Leadership;
 use crate::outbox::relay::rejected_rows::SkippedIds;
 use crate::sql;
-use crate::statement::flag::Flag;
 use crate::statement::padded;
-use crate::statement::rendered::Sql;
 
 /// Lower than every sequence. It also keeps a list from being empty.
 const NO_SEQUENCE: i64 = i64::MIN;

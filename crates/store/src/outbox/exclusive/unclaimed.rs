@@ -21,8 +21,9 @@ use crate::driver::unit::UnitError;
 use crate::outbox::relay::leader_lease::hex;
 use crate::outbox::relay::leadership::Leadership;
 use crate::outbox::relay::rejected_rows::{NO_ROW, caused_by_rows};
-use crate::outbox::relay::settling::{BatchSelection, Change, Order, micros};
+use crate::outbox::relay::settling::{BatchSelection, Change, Order};
 use crate::statement::padded;
+use crate::table::numbers::micros;
 
 /// The most rows that one statement lists, if each needs its own parameter.
 const LISTED_ROWS_MAX: usize = 512;

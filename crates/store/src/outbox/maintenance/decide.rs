@@ -17,18 +17,18 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
-use crate::effect::CallUpdate;
+use crate::flag::Flag;
 use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::outbox::Outbox;
+use crate::outbox::effect::CallUpdate;
 use crate::sql::{
     DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENT_RETRY, EVENT_SKIP, EVENTS_LOCK,
     File,
 };
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 
 /// An operator action.
 #[derive(Clone, Copy)]

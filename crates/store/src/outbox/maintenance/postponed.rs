@@ -14,12 +14,12 @@ use consign_core::route::DestinationName;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Row, query};
+use crate::flag::Flag;
 use crate::operators::criteria::Criteria;
 use crate::outbox::Outbox;
 use crate::sql::{EVENT_RETRY, POSTPONED_FIND, POSTPONED_PAGE};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 
 const PAGE_ROWS: u32 = 1_000;
 /// Bounds the memory of one call of [`Outbox::wake`].

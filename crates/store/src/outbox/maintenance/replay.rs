@@ -11,16 +11,16 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::Backend;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, query};
+use crate::flag::Flag;
 use crate::operators::destination;
 use crate::operators::replay::{ReplayEvent, ReplayFilter, ReplayPage};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{MOMENT, REPLAY_PAGE};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::introspection::ColumnKind;
+use crate::table::numbers::{count, micros};
 
 impl<D: Backend> Outbox<D> {
     /// Returns the database's current time minus `ago`, as text.

@@ -10,14 +10,14 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::operators::clock::check_clocks;
 use crate::operators::retention::{PurgeStep, Retention, SentPosition};
 use crate::outbox::Outbox;
 use crate::sql::{ATTEMPT_PAGE, ATTEMPT_PURGE, SENT_PAGE, SENT_PURGE};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 
 /// Begins the time in a position of [`Retention::purge_sent`], once the purge has reached the results.
 const IN_RESULTS: &str = "results:";

@@ -2,12 +2,12 @@
 
 use consign_core::finding::Finding;
 
+use crate::driver::catalog::new_index::NewIndex;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::outbox::order::{index_columns, index_holds_type};
 use crate::table::introspection::{ColumnKind, TableShape};
 use crate::table::mapping::{Identifier, OutboxMapping};
-use crate::table::new_index::NewIndex;
 
 /// Checks that the table has a `sequence` that follows the order of the INSERTs.
 pub(crate) async fn sequence(

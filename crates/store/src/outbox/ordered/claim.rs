@@ -26,9 +26,9 @@ use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::claim::{RowHistory, SUSPECT_ATTEMPTS, decode_row, mark};
 use crate::outbox::relay::duplicate_ids::{self, POSTPONEMENT};
 use crate::outbox::relay::rejected_rows::SkippedIds;
-use crate::outbox::relay::settling::count;
-use crate::outbox::relay::settling::micros;
 use crate::outbox::row::StoredRow;
+use crate::table::numbers::count;
+use crate::table::numbers::micros;
 
 /// Maximum number of chains that one statement reads.
 const CHAINS_MAX: usize = 32;

@@ -5,17 +5,17 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use super::{OrderedOutbox, aggregate_index};
+use crate::driver::catalog;
 use crate::driver::database::Backend;
+use crate::driver::dialect::Typing;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::findings::mutable_columns;
-use crate::inbox::demand::Typing;
 use crate::outbox::order::findings::{column_types, missing_index, sequence};
-use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
 impl<D: Backend> OrderedOutbox<D> {
-    /// Runs the checks for ordered mode, which [`findings`](crate::Outbox::findings) does not include.
+    /// Runs the checks for ordered mode, which [`findings`](crate::outbox::Outbox::findings) does not include.
     pub async fn ordered_findings(&self) -> Result<Vec<Finding>, StoreError> {
         let mapping = self.outbox.mapping().clone();
         let partitions = self.settings().partitions;

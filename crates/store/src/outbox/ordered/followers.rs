@@ -20,8 +20,8 @@ use futures_util::FutureExt;
 
 use super::OrderedOutbox;
 use crate::driver::database::{Backend, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
-use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
 
 /// The longest postponement without a mark. It covers the delay behind a DEAD event, which a plan rounds up.

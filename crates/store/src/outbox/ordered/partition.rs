@@ -14,20 +14,19 @@ use futures_util::FutureExt;
 use uuid::Uuid;
 
 use super::{HeldPartitions, OrderedOutbox};
+use crate::driver::catalog;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::order::share::{Holder, Rebalance, Slot, rebalance};
 use crate::outbox::order::{Holdings, OrderSettings};
-use crate::outbox::relay::settling::count;
-use crate::outbox::relay::settling::micros;
 use crate::sql::{
     File, PARTITION_GIVE, PARTITION_HELD, PARTITION_INSERT, PARTITION_LOCK, PARTITION_RENEW, PARTITION_TAKE,
     RELAY_LEAVE, RELAY_LIVE, RELAY_SEEN,
 };
-use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
+use crate::table::numbers::{count, micros};
 
 /// Identifies the rows of one outbox in `consign_partition` and `consign_relay`.
 #[derive(Clone, Debug)]

@@ -11,11 +11,11 @@ use consign_core::ports::StoreError;
 use super::followers::SHORT_DELAY_MAX;
 use crate::driver::database::Backend;
 use crate::driver::session::Row;
+use crate::flag::Flag;
 use crate::outbox::Outbox;
-use crate::outbox::relay::settling::micros;
 use crate::outbox::source::SourceTable;
 use crate::sql::SCHEDULED_SAMPLE;
-use crate::statement::flag::Flag;
+use crate::table::numbers::micros;
 
 /// The most pending rows that are read from each table.
 const SAMPLE_ROWS: u32 = 10_000;

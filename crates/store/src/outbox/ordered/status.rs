@@ -8,13 +8,13 @@ use futures_util::FutureExt;
 use super::OrderedOutbox;
 use crate::driver::database::Backend;
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::outbox::order::{BLOCKED_MAX, BlockedAggregate, OrderStatus, RelayShare};
-use crate::outbox::relay::settling::count;
 use crate::sql::{BLOCKED_SELECT, PARTITION_STATUS};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
+use crate::table::numbers::count;
 
 /// The most aggregates with a dead letter for which a source table is searched.
 const DEAD_AGGREGATES_MAX: u32 = 8192;

@@ -8,15 +8,15 @@ use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 
 use crate::driver::database::Backend;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
+use crate::flag::Flag;
 use crate::operators::destination;
 use crate::operators::record::{DeadEvent, DeadFilter, LIST_PAYLOAD_BYTES};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{ATTEMPTS_UNKNOWN, DEAD_EVENT_FIND, DEAD_EVENT_SELECT};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
+use crate::table::numbers::{count, micros};
 
 impl<D: Backend> Outbox<D> {
     /// Returns the matching DEAD events, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].

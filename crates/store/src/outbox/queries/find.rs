@@ -7,17 +7,17 @@
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
+use crate::driver::catalog::index_on;
 use crate::driver::database::Backend;
 use crate::driver::session::{Query, Row};
+use crate::flag::Flag;
 use crate::operators::criteria::{Count, Criteria, EXAMINED_MAX, FoundEvent, Page, Position};
 use crate::operators::walk::age;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::settling::count;
 use crate::sql::{EVENT_COUNT, EVENT_EDGE, EVENT_FIND, EVENT_PREFIX, File};
-use crate::statement::flag::Flag;
 use crate::table::ids::IdKind;
-use crate::table::introspection::catalog::index_on;
+use crate::table::numbers::count;
 
 impl<D: Backend> Outbox<D> {
     /// Returns whether the table has the pending index. Without it, every count and list scans the table.

@@ -3,15 +3,15 @@
 use consign_core::ports::StoreError;
 
 use crate::driver::database::Backend;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Row, query};
+use crate::flag::{Flag, status_flags};
 use crate::operators::record::{EventFilter, ListedEvent};
 use crate::operators::walk::age;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::settling::count;
 use crate::sql::{EVENT_LIST, File};
-use crate::statement::flag::{Flag, status_flags};
-use crate::statement::rendered::Sql;
+use crate::table::numbers::count;
 
 impl<D: Backend> Outbox<D> {
     /// Returns one page of events. It uses keyset pagination, so later pages cost no more than the first.

@@ -8,16 +8,16 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
+use crate::driver::catalog::search_path::{SchemaTables, readable_copies};
 use crate::driver::database::Database;
 use crate::driver::failure::is_missing;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
 use crate::operators::process::find_in_all_schemas;
 use crate::outbox::Outbox;
 use crate::sql::{OWNER_RIVALS, PARTITION_LEASES, SENT_OUTCOME};
-use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::{Identifier, Names};
-use crate::table::search_path::{SchemaTables, readable_copies};
 
 /// Starts the subject of an announcement. The id of its process follows.
 const SUBJECT: &str = "relay ";

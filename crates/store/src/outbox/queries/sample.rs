@@ -7,14 +7,14 @@ use std::time::Duration;
 use consign_core::ports::StoreError;
 
 use crate::driver::database::Backend;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
+use crate::flag::Flag;
 use crate::operators::status::{Due, WaitingEvent, WaitingEvents};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::settling::count;
 use crate::sql::{ATTEMPT_ERRORS, OUTBOX_SAMPLE};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
+use crate::table::numbers::count;
 
 /// Without the column `last_error`, the errors of this many events are read from the attempt log.
 const LOGGED_ERRORS_MAX: usize = 1_024;

@@ -14,17 +14,17 @@ use consign_core::ports::StoreError;
 use consign_core::verification::{Page, Position, Range, RangeCount};
 use futures_util::FutureExt;
 
-use crate::Intake;
+use crate::driver::catalog::new_index::NewIndex;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Row, query};
+use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::queries::walk::decode_outbox_row;
-use crate::outbox::relay::settling::count;
+use crate::outbox::source::Intake;
 use crate::sql::{self, File};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::mapping::Identifier;
-use crate::table::new_index::NewIndex;
+use crate::table::numbers::count;
 
 /// Pages start small, because the size of the payloads is unknown.
 const FIRST_PAGE_ROWS: usize = 32;

@@ -16,21 +16,21 @@ use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Backend, Database};
 use crate::driver::failure::is_missing;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::findings::unclaimable;
+use crate::flag::{Flag, status_flags};
 use crate::operators::status::{OutboxStatus, PENDING_MAX, Stuck, UnsentRows, UntakenRows, route_name};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::settling::count;
 use crate::sql::{
     ATTEMPT_COUNT, ATTEMPTS_FENCED, EVENTS_STANDING, OUTBOX_EXPIRED, OUTBOX_PENDING, OUTBOX_STATUS,
     OUTBOX_WAITING,
 };
-use crate::statement::flag::{Flag, status_flags};
-use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
+use crate::table::numbers::count;
 
 /// Finds the rows that no relay can claim until an operator corrects them.
 pub async fn find_unreadable_rows(outbox: &Outbox) -> Result<Vec<UntakenRows>, StoreError> {

@@ -9,9 +9,11 @@ use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
+use crate::driver::catalog::has_own_table;
 use crate::driver::database::Backend;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::{Flag, status_flags};
 use crate::operators::trace::{Searched, Sought, TracedAttempt, TracedEvent};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
@@ -19,8 +21,6 @@ use crate::outbox::relay::attempts::has_inline_columns;
 use crate::outbox::relay::claim::decode_row;
 use crate::outbox::row::StoredRow;
 use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SEARCH, EVENT_TRACE};
-use crate::statement::flag::{Flag, status_flags};
-use crate::table::introspection::catalog::has_own_table;
 use crate::table::mapping::STATUSES;
 
 impl<D: Backend> Outbox<D> {

@@ -15,7 +15,9 @@ use futures_util::FutureExt;
 use sha2::{Digest, Sha256};
 
 use crate::driver::database::{Backend, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
+use crate::flag::Flag;
 use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
@@ -23,13 +25,11 @@ use crate::operators::walk::{LackingEvent, OutboxRow, Page, Position, TableWalk,
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::claim::decode_row;
-use crate::outbox::relay::settling::count;
 use crate::outbox::row::StoredRow;
 use crate::sql::{EVENT_REVISIT, EVENT_WALK};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::append::AppendError;
 use crate::table::headers;
+use crate::table::numbers::count;
 
 impl<D: Backend> Outbox<D> {
     /// Reads up to `limit` events after a position, and collects what `filter_map` returns for them. Only one

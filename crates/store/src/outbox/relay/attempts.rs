@@ -9,19 +9,21 @@
 use consign_core::event::EventId;
 use consign_core::settle::Trial;
 
+use crate::driver::catalog::own_columns;
 use crate::driver::failure::outdated_table;
+use crate::driver::ids::Ids;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::operators::retention::{AttemptLog, Keeping, OnSent};
-use crate::outbox::relay::settling::{Change, Order, micros};
+use crate::outbox::relay::settling::{Change, Order};
 use crate::sql::{ATTEMPT_INSERT, ATTEMPT_MOVE, ATTEMPT_SETTLE, ATTEMPT_SWEEP};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::diagnostic::cut;
-use crate::table::ids::{IdKind, Ids};
+use crate::table::ids::IdKind;
 use crate::table::introspection::TableShape;
-use crate::table::introspection::catalog::own_columns;
 use crate::table::mapping::Names;
+use crate::table::numbers::micros;
 
 /// Maximum stored length of an event id.
 const ID_BYTES_MAX: usize = 255;

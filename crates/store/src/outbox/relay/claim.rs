@@ -22,6 +22,7 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::OutboxState;
@@ -30,9 +31,8 @@ use crate::outbox::relay::bookmark::{Bookmark, ClaimPosition};
 use crate::outbox::relay::duplicate_ids;
 use crate::outbox::relay::rejected_rows::{RowUpdate, SkippedIds, check_count};
 use crate::outbox::relay::settle::inspect_own_rows;
-use crate::outbox::relay::settling::{count, micros};
 use crate::outbox::row::{StoredRow, cut};
-use crate::statement::rendered::Sql;
+use crate::table::numbers::{count, micros};
 
 /// Number of earlier attempts from which a swept row is a suspected poison message.
 pub(crate) const SUSPECT_ATTEMPTS: i64 = 2;

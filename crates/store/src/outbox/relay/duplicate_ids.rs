@@ -7,17 +7,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
+use crate::findings::duplicate_ids::NAMED_MAX;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::rejected_rows::RowUpdate;
-use crate::outbox::relay::settling::micros;
-use crate::statement::rendered::Sql;
+use crate::table::numbers::micros;
 
 pub(crate) const POSTPONEMENT: Duration = Duration::from_secs(30);
-
-/// Maximum number of ids listed in a message.
-pub(crate) const NAMED_MAX: usize = 10;
 
 const REASON: &str = "not published: another unsent row has the same event_id, because event_id has no unique key; give each \
                       row its own id";

@@ -18,12 +18,12 @@ use futures_util::FutureExt;
 use tokio::time::{sleep, timeout};
 
 use crate::driver::database::{Backend, Database, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::Pending;
 use crate::outbox::Outbox;
 use crate::outbox::source::{Intake, SourceOutbox};
 use crate::sql::BRIEF_LOCK_WAIT;
-use crate::statement::rendered::Sql;
 
 /// The most outboxes in one query, which holds a lock on each of their tables and indexes.
 const TABLES_PER_QUERY: usize = 100;

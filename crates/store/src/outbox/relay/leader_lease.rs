@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
+use crate::driver::catalog;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::relay::settling::micros;
 use crate::sql::{OWNER_CHANGE, OWNER_INSERT, OWNER_SELECT};
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
+use crate::table::numbers::micros;
 
 /// Reads and writes the lease row of one outbox.
 #[derive(Clone, Debug)]

@@ -14,14 +14,14 @@ use consign_core::relay::{BEHIND, Order};
 use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Row, query};
+use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::settling::micros;
 use crate::sql::{EVENT_RETRY, File, SURPLUS_SELECT, WAITING_PAGE, WAITING_WAKE};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::statement::{lists, padded};
+use crate::table::numbers::micros;
 
 /// A `last_error` of this length has room for the longest mark, and for the start of the reason before it.
 const ERROR_LENGTH_MIN: u64 = 128;

@@ -21,10 +21,11 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Database, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
-use crate::effect::follow_up::Detail;
-use crate::effect::results::Endings;
+use crate::outbox::effect::follow_up::Detail;
+use crate::outbox::effect::results::Endings;
 use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::rejected_rows::{NO_ROW, caused_by_rows, check_count, is_rejection};
@@ -33,7 +34,6 @@ use crate::outbox::relay::settling::{
     take_sent_of_small_claims,
 };
 use crate::statement::lists;
-use crate::statement::rendered::Sql;
 
 /// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
 /// of the response. The relay engine splits a rejected batch down to such a settlement.

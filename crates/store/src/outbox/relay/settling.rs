@@ -3,8 +3,8 @@
 //! A *settlement* is the result of one publish. An [`Order`] is the instruction to write that result to its row, and
 //! has nothing to do with the order of events.
 
+use crate::table::numbers::micros;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use consign_core::settle::{SettleBatch, Settlement, SweepRequest, Transition, Trial};
 
@@ -174,17 +174,6 @@ impl Expired {
         let old = self.age_micros.unwrap_or(0) >= micros(request.min_age_before_dead);
         self.attempts >= i64::from(request.attempts_max) && old && self.swept_before
     }
-}
-
-/// Converts a delay to microseconds for SQL, saturating at about 31 years.
-pub fn micros(delay: Duration) -> i64 {
-    const MICROS_MAX: i64 = 1_000_000_000_000_000;
-    i64::try_from(delay.as_micros()).unwrap_or(MICROS_MAX).min(MICROS_MAX)
-}
-
-/// Converts a count or an age, clamping negative values to zero.
-pub(crate) fn count(number: i64) -> u64 {
-    u64::try_from(number).unwrap_or(0)
 }
 
 fn change(settlement: &Settlement) -> Change {

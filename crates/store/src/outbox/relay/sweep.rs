@@ -14,12 +14,13 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Database, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::rejected_rows::{RowUpdate, SkippedIds, check_count};
-use crate::outbox::relay::settling::{Expired, micros};
-use crate::statement::rendered::Sql;
+use crate::outbox::relay::settling::Expired;
+use crate::table::numbers::micros;
 
 /// The error that is stored in a swept row.
 const LEASE_EXPIRED: &str = "the lease expired before the result of the attempt was recorded";

@@ -14,21 +14,22 @@ use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
+use crate::driver::catalog;
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::operators::status::route_name;
 use crate::outbox::queries::status::{count_waiting_by_type, waiting_on_route};
-use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{
     OUTBOX_WAITING, SYSTEMIC_FAILED, SYSTEMIC_PROBE, SYSTEMIC_PURGE, SYSTEMIC_SELECT, SYSTEMIC_SUCCEEDED,
 };
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::diagnostic::cut;
-use crate::table::introspection::{TableShape, catalog};
+use crate::table::introspection::TableShape;
 use crate::table::mapping::{Identifier, OutboxMapping};
+use crate::table::numbers::{count, micros};
 
 /// Maximum stored length of an error text. It fits a TEXT column with any characters.
 const REASON_BYTES_MAX: usize = 4096;

@@ -20,9 +20,9 @@ use super::state::Intake;
 use super::writes::LeasedSource;
 use crate::driver::database::Purpose;
 use crate::driver::session::Row;
+use crate::flag::Flag;
 use crate::outbox::ordered::scheduled::ScheduleSample;
 use crate::sql;
-use crate::statement::flag::Flag;
 
 impl LeasedSource {
     /// Returns the unfinished events that these aggregates have in the retry table. With `blocks_behind_dead`, dead

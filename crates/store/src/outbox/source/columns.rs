@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use consign_core::ports::StoreError;
 
 use super::table::{ColumnValue, SourceTable};
+use crate::driver::catalog;
 use crate::driver::dialect::Dialect;
-use crate::table::introspection::{Column, ColumnKind, catalog};
+use crate::table::introspection::{Column, ColumnKind};
 use crate::table::mapping::{Identifier, OutboxMapping};
 
 /// The names that statements replace, and that a column therefore cannot have.

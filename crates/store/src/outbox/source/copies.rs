@@ -18,16 +18,16 @@ use super::expression::UNEVALUATED;
 use super::layout::Layout;
 use super::row::DecodedRow;
 use super::state::Intake;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::outbox::append::Appending;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::leader_lease::hex;
-use crate::outbox::relay::settling::micros;
 use crate::sql::{self, File};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::append::AppendError;
+use crate::table::numbers::micros;
 
 /// The flags of a read that needs only the ids and checksums of rows, whether they have a copy or not.
 pub(super) const CHECKSUMS_ONLY: [(Flag, bool); 3] =

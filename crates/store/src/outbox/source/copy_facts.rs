@@ -23,12 +23,14 @@ use super::copies::{CHECKSUMS_ONLY, on_retry_table, row_keys};
 use super::layout::Layout;
 use super::state::Intake;
 use super::statements::ROWS_MAX;
+use crate::driver::Backend;
 use crate::driver::failure::is_missing;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
-use crate::outbox::relay::settling::count;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
-use crate::{Backend, Outbox, sql};
+use crate::flag::Flag;
+use crate::outbox::Outbox;
+use crate::sql;
+use crate::table::numbers::count;
 
 /// Records whether the outbox's relay has an HTTP destination. Without one, the relay need not be able to read the
 /// table of in-doubt calls.

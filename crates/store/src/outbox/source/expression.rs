@@ -15,12 +15,12 @@ use super::columns::unfit;
 use super::layout::Layout;
 use super::row::{DecodedRow, checksum};
 use super::table::{InvalidSource, SourceTable};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::outbox::relay::rejected_rows::bisect;
 use crate::sql;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::introspection::{Column, TableShape};
 use crate::table::mapping::{Identifier, Names};
 

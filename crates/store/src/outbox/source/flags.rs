@@ -14,7 +14,7 @@ use super::key::KeyFormat;
 use super::layout::ReadOptions;
 use super::table::SourceTable;
 use crate::driver::dialect::Dialect;
-use crate::statement::flag::Flag;
+use crate::flag::Flag;
 use crate::table::introspection::ColumnKind;
 use crate::table::mapping::Names;
 

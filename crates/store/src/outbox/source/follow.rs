@@ -23,10 +23,10 @@ use super::writes::{LOCKED, LeasedSource, SourceWriter, UPDATE_IGNORED};
 use crate::driver::database::Purpose;
 use crate::driver::session::{Bind, Row, Session};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::rejected_rows::{bisect, check_count, is_rejection};
 use crate::sql;
-use crate::statement::flag::Flag;
 use crate::table::diagnostic::fitted;
 
 impl LeasedSource {

@@ -13,11 +13,11 @@ use super::filter::{RowFilter, row_filters};
 use super::key::ID_PARTS;
 use super::row::{Field, FieldOrigin};
 use super::table::{ColumnValue, ID_COLUMNS_MAX, SourceTable, TypeSource};
-use crate::findings::status_column;
-use crate::operators::source::contradictions::CLOCK_SKEW_SECONDS_MAX;
-use crate::statement::flag::Flag;
+use crate::flag::Flag;
+use crate::outbox::source::checks::contradictions::CLOCK_SKEW_SECONDS_MAX;
 use crate::table::introspection::ColumnKind;
 use crate::table::mapping::Identifier;
+use crate::table::status_column;
 
 /// The parameters for the position of a pass: one for `sequence`, and one for each id column.
 pub(super) const CURSOR_PARTS: [&str; ID_COLUMNS_MAX + 1] =

@@ -28,6 +28,7 @@ use super::state::Intake;
 use super::table::SourceTable;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::Row;
+use crate::flag::Flag;
 use crate::operators::audit;
 use crate::operators::criteria::{self, Count, Criteria, FoundEvent};
 use crate::operators::record::Audit;
@@ -39,12 +40,11 @@ use crate::operators::walk::{self, OutboxRow};
 use crate::outbox::Outbox;
 use crate::outbox::order::BlockedAggregate;
 use crate::outbox::prepared::{OptionalColumns, Prepared};
-use crate::outbox::relay::settling::count;
 use crate::sql;
-use crate::statement::flag::Flag;
 use crate::statement::padded;
 use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::{OutboxMapping, Statuses};
+use crate::table::numbers::count;
 
 /// Marks a paging position as one in the view, so that the next page skips the retry table.
 const IN_VIEW: &str = "row:";

@@ -12,8 +12,9 @@ use consign_core::ports::StoreError;
 use super::columns::Columns;
 use super::table::{ID_COLUMNS_MAX, SourceTable};
 use crate::driver::dialect::Dialect;
+use crate::driver::ids::Ids;
 use crate::driver::session::{Bind, Row};
-use crate::table::ids::{IdKind, Ids};
+use crate::table::ids::IdKind;
 use crate::table::introspection::{ColumnKind, TableShape};
 use crate::table::mapping::OutboxMapping;
 

@@ -19,13 +19,13 @@ use super::page::UNMEASURED_ROWS_MAX;
 use super::row::DecodedRow;
 use super::state::Intake;
 use super::table::{SourceTable, TypeSource, WhenSent};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
+use crate::flag::Flag;
 use crate::operators::walk::OutboxRow;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::sql;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 
 /// The number of rows that are searched for types and route keys.
 const SEARCHED_ROWS_MAX: u32 = 100_000;

@@ -23,11 +23,12 @@ use super::row::{Field, FieldOrigin, text_fields};
 use super::sent_index::position_column;
 use super::statements::StatementCache;
 use super::table::SourceTable;
+use crate::driver::catalog;
 use crate::driver::dialect::Dialect;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::statement::flag::Flag;
-use crate::table::introspection::{Column, Index, catalog};
+use crate::flag::Flag;
+use crate::table::introspection::{Column, Index};
 use crate::table::mapping::{Identifier, Names};
 
 /// The relay's settings that affect the statements.

@@ -15,12 +15,12 @@ use futures_util::FutureExt;
 use super::layout::Layout;
 use super::state::Intake;
 use super::table::SourceTable;
+use crate::driver::catalog::own_columns;
 use crate::driver::database::Backend;
+use crate::flag::{Flag, enabled_flags};
 use crate::outbox::Outbox;
+use crate::outbox::listing::Statement;
 use crate::sql::{self, File};
-use crate::statement::Statement;
-use crate::statement::flag::{Flag, enabled_flags};
-use crate::table::introspection::catalog::own_columns;
 
 /// The tables of consign that these statements may use.
 const OWN_TABLES: [&str; 5] =

@@ -18,8 +18,8 @@ use super::row::DecodedRow;
 use super::statements::ROWS_MAX;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::sql;
-use crate::statement::flag::Flag;
 
 impl Layout {
     /// Reads unsent rows with their payloads, in the given order. Leaves out those that are gone, are no longer

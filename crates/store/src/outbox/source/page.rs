@@ -24,8 +24,8 @@ use super::row::DecodedRow;
 use super::table::TypeSource;
 use crate::driver::session::{Query, Session};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::sql;
-use crate::statement::flag::Flag;
 
 /// The number of rows that are read at once where the size of their events is unknown.
 pub(super) const UNMEASURED_ROWS_MAX: usize = 32;

@@ -20,10 +20,10 @@ use super::expression::{SqlExpression, hash_expressions};
 use super::layout::Layout;
 use super::table::{SourceTable, TypeSource, header_setting};
 use crate::driver::session::Row;
-use crate::outbox::relay::settling::count;
+use crate::flag::Flag;
 use crate::outbox::row::StoredRow;
-use crate::statement::flag::Flag;
 use crate::table::mapping::Identifier;
+use crate::table::numbers::count;
 
 /// The length at which `@source_text` cuts a value.
 const TEXT_CUT: usize = 65_536;

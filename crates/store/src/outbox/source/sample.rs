@@ -2,7 +2,7 @@
 //!
 //! For example, pending rows may have a future time in a column that the config does not name, and the relay would
 //! publish them early. This file reads some pending and some sent rows, groups their values by column, and
-//! recognises the values that are times. `operators/source/contradictions.rs` draws the conclusions.
+//! recognises the values that are times. `checks/contradictions.rs` draws the conclusions.
 
 use std::fmt::Write;
 
@@ -11,11 +11,11 @@ use consign_core::ports::StoreError;
 use super::layout::Layout;
 use super::table::SourceTable;
 use crate::driver::database::Database;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
+use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::sql;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::{Identifier, Names, OutboxMapping};
 

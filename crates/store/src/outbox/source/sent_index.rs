@@ -17,13 +17,13 @@ use super::layout::Layout;
 use super::state::Intake;
 use super::table::SourceTable;
 use crate::driver::session::{Query, Row};
+use crate::flag::Flag;
 use crate::outbox::queries::sent_index::{PAGE_BYTES, SentRow, advise_index};
-use crate::outbox::relay::settling::count;
 use crate::sql::{self, File};
 use crate::statement::LIST_MAX;
-use crate::statement::flag::Flag;
 use crate::table::introspection::Index;
 use crate::table::mapping::Identifier;
+use crate::table::numbers::count;
 
 /// Returns the columns that grow with time, the best first.
 fn growing_columns<'t>(table: &'t SourceTable, columns: &'t Columns) -> impl Iterator<Item = &'t Identifier> {

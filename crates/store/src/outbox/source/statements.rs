@@ -14,10 +14,10 @@ use consign_core::source::{Cursor, OrderKey, RowKey};
 use super::fragments::CURSOR_PARTS;
 use super::key::{ID_PARTS, bind_text};
 use super::layout::Layout;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, query};
+use crate::flag::{Flag, enabled_flags};
 use crate::sql::{self, File};
-use crate::statement::flag::{Flag, enabled_flags};
-use crate::statement::rendered::Sql;
 use crate::statement::{Rendering, padded};
 
 /// Maximum number of rows that one statement lists.

@@ -10,17 +10,19 @@ use super::fragments::sole_sent_marker;
 use super::layout::Layout;
 use super::state::{Intake, StrandedRows};
 use super::table::SourceTable;
+use crate::driver::catalog;
+use crate::driver::catalog::new_index::NewIndex;
 use crate::driver::database::Database;
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
-use crate::findings::{ids, status_column};
+use crate::findings::ids;
+use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::sql;
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::ids::UuidBytes;
-use crate::table::introspection::{Column, ColumnKind, TableShape, catalog};
+use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::{Identifier, Names, OutboxMapping};
-use crate::table::new_index::NewIndex;
+use crate::table::status_column;
 
 /// The rows of a source table under given settings. A count is `None` if the database did not finish it in time.
 #[derive(Clone, Debug, Default)]

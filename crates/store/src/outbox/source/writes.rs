@@ -28,13 +28,13 @@ use super::statements::ROWS_MAX;
 use crate::driver::database::Purpose;
 use crate::driver::session::{Bind, Query, Session};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::leader_lease::{LeaderLease, hex};
 use crate::outbox::relay::rejected_rows::{bisect, blame_rows, check_count, is_rejection};
-use crate::outbox::relay::settling::micros;
 use crate::sql;
-use crate::statement::flag::Flag;
 use crate::table::diagnostic::cut;
+use crate::table::numbers::micros;
 
 /// Maximum size of the events that one transaction moves, unless it moves only one.
 const MOVE_BYTES_MAX: usize = 1 << 20;

@@ -183,7 +183,7 @@ LIMIT :limit)
     @text("status") AS status
 -- ? sent_at: , @seconds_between("sent_at", @now) AS sent_seconds
 
--- The columns of a table scan; see `CellForm` in operators/walk/cell.rs. Each gives two values: the extra information that its form
+-- The columns of a table scan; see `CellForm` in driver/cell.rs. Each gives two values: the extra information that its form
 -- needs, and the column's value.
 
 -- @define cell_raw(column)

@@ -10,7 +10,7 @@ use consign_core::event::{Event, PUSHED_HEADER};
 use consign_core::outcome::Outcome;
 use consign_store::Outbox;
 use consign_store::effect::first_push::{FirstPush, FirstPushes};
-use consign_store::inbox::push_cutoff::PushCutoff;
+use consign_store::outbox::effect::push_cutoff::PushCutoff;
 use consign_store::retention::OnSent::Keep;
 use consign_testkit::waiting::wait_for;
 use futures_util::FutureExt;

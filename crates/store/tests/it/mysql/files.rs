@@ -1,7 +1,7 @@
 //! Each statement uses the index that its header names.
 
 use consign_store::mapping::MarkerMapping;
-use consign_store::statement::Statement;
+use consign_store::outbox::listing::Statement;
 use sqlx::mysql::{MySqlArguments, MySqlRow};
 use sqlx::query::Query;
 use sqlx::{AssertSqlSafe, MySql, Row, raw_sql};

@@ -2,7 +2,7 @@
 
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
-use consign_store::operators::source::recurring_source_findings;
+use consign_store::outbox::source::checks::recurring_source_findings;
 use consign_store::outbox::source::listing::source_statements;
 use consign_store::{ColumnValue, SourceTable, WhenSent};
 use sqlx::{AssertSqlSafe, Row, raw_sql};

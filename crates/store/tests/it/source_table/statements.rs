@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use consign_core::relay::{DeadHead, Order};
 use consign_store::SourceTable;
+use consign_store::outbox::listing::Statement;
 use consign_store::outbox::source::listing::source_statements;
-use consign_store::statement::Statement;
 
 use super::{migrate, name, site, table};
 use crate::site::{Place, Site};

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use consign_core::json::Json;
 use consign_store::introspection::{Column, ColumnKind};
-use consign_store::operators::source::sequence::exact_sequence;
+use consign_store::outbox::source::checks::sequence::exact_sequence;
 use consign_store::outbox::source::filter::RowFilter;
 use consign_store::{SourceTable, headers};
 

@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use consign_store::ColumnValue;
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
-use consign_store::operators::source::spellings::{is_boolean, is_version, truth};
+use consign_store::outbox::source::checks::spellings::{is_boolean, is_version, truth};
 use consign_store::outbox::source::filter::RowFilter;
 use toml::Value;
 

@@ -6,7 +6,7 @@
 
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
-use consign_store::operators::source::spellings::is_boolean;
+use consign_store::outbox::source::checks::spellings::is_boolean;
 
 /// Words that say that a column holds a time, but not which.
 const TIME_WORDS: &str = "at on utc date time timestamp datetime ts ms millis";

@@ -8,7 +8,7 @@ use anyhow::{Context, bail};
 use consign_core::ports::StoreError;
 use consign_core::printed::shell_word;
 use consign_store::mapping::Identifier;
-use consign_store::operators::source::contradictions::{
+use consign_store::outbox::source::checks::contradictions::{
     Contradiction, ContradictionKind as Kind, find_contradictions,
 };
 

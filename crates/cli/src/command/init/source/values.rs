@@ -6,7 +6,7 @@
 //! `marker` turns the meanings into the settings `pending`, `sent`, `failed` and `ignored` of a source table.
 
 use consign_store::introspection::{Column, ColumnKind};
-use consign_store::operators::source::spellings::{PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean};
+use consign_store::outbox::source::checks::spellings::{PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean};
 use toml::Value;
 
 use super::facts::{Facts, Stop};

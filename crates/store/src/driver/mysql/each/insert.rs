@@ -8,9 +8,9 @@ use consign_core::value::Value;
 
 use crate::driver::mysql::DIALECT;
 use crate::driver::mysql::each::MergedStatement;
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
 use crate::statement::packet::{self, weight_of};
-use crate::statement::rendered::Sql;
 
 #[derive(Debug)]
 pub(super) struct InsertPlan {

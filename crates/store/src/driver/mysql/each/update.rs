@@ -18,9 +18,9 @@ use consign_core::value::Value;
 
 use crate::driver::mysql::DIALECT;
 use crate::driver::mysql::each::{MergedStatement, TargetTable};
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
 use crate::statement::packet;
-use crate::statement::rendered::Sql;
 use crate::table::introspection::ColumnKind;
 
 /// The digits of `DECIMAL(65, 30)` on either side of the point.

@@ -7,12 +7,11 @@ use std::ops::RangeInclusive;
 
 use consign_core::finding::Finding;
 
-use crate::findings::status_column::{declared, numeric_status_fix};
-use crate::findings::subject;
-use crate::schema::STATUS_LENGTH;
-use crate::table::introspection::catalog::AlterTarget;
+use crate::driver::catalog::AlterTarget;
+use crate::driver::checks::subject;
 use crate::table::introspection::{Column, ColumnKind, TableShape};
-use crate::table::mapping::OutboxMapping;
+use crate::table::mapping::{OutboxMapping, STATUS_LENGTH};
+use crate::table::status_column::{declared, numeric_status_fix};
 
 const QUOTE: char = '`';
 

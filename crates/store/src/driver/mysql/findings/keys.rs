@@ -7,10 +7,9 @@
 use consign_core::finding::Finding;
 
 use super::columns::modify_clause;
+use crate::driver::catalog::AlterTarget;
 use crate::driver::mysql::DIALECT;
-use crate::table::introspection::catalog::AlterTarget;
-use crate::table::introspection::{Column, ColumnKind, TableShape};
-use crate::table::introspection::{Index, IndexPart};
+use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, TableShape};
 use crate::table::mapping::MarkerMapping;
 
 /// Maximum column length that still fits an index together with the consumer name.

@@ -5,8 +5,8 @@ use std::time::Duration;
 use consign_core::finding::Finding;
 use sqlx::mysql::MySqlRow;
 
+use crate::driver::checks::clock;
 use crate::driver::mysql::findings::cell;
-use crate::findings::clock;
 
 /// Minimum `max_allowed_packet`. A lower limit rejects payloads that brokers accept.
 const PACKET_BYTES_MIN: u64 = 16 << 20;

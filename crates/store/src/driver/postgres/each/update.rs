@@ -22,9 +22,9 @@ use consign_core::ports::StoreError;
 use sqlx::{AssertSqlSafe, PgConnection, raw_sql};
 
 use super::{UNDO, cast, undo};
+use crate::driver::handlers::Plans;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::inbox::handlers::Plans;
 use crate::sql::CHECK_MERGEABLE;
 
 /// With fewer rows, checking the table costs more time than merging saves.

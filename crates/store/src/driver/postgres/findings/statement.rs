@@ -9,15 +9,15 @@ use consign_core::value::ValueType;
 
 use super::run;
 use crate::driver::Statements;
+use crate::driver::checks::CheckedStatement;
 use crate::driver::failure::store_error;
 use crate::driver::postgres::DIALECT;
 use crate::driver::postgres::parameters::{can_prepare, replace_placeholders};
 use crate::driver::postgres::statements::Link;
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
 use crate::driver::unit::UnitError;
-use crate::inbox::check::CheckedStatement;
 use crate::sql::CHECK_STATEMENT;
-use crate::statement::rendered::Sql;
 
 const INSUFFICIENT_PRIVILEGE: &str = "42501";
 

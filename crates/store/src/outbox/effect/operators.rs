@@ -14,10 +14,13 @@ use futures_util::FutureExt;
 use super::follow_up::Detail;
 use super::tables::{CallTable, CallTables, StoredCalls, reject_outdated};
 use super::{EffectRecords, InDoubtRecord, ResultRecord, results};
+use crate::driver::catalog;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
@@ -25,12 +28,9 @@ use crate::operators::retention::{PurgeStep, SentPosition};
 use crate::outbox::Outbox;
 use crate::outbox::maintenance::retention::PurgePage;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{EFFECT_COUNT, EVENTS_STANDING, IN_DOUBT_LIST, RESULT_LIST, RESULT_PAGE, RESULT_RESOLVE};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
+use crate::table::numbers::{count, micros};
 
 /// The HTTP calls to one destination that need an operator's attention.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

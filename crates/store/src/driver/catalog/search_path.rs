@@ -7,9 +7,9 @@ use consign_core::json::Json;
 use consign_core::ports::StoreError;
 
 use crate::driver::database::Database;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
 use crate::sql::INTROSPECT_SCHEMAS_OF;
-use crate::statement::rendered::Sql;
 use crate::table::mapping::Identifier;
 
 /// A table in one schema, as this session sees it.

@@ -15,17 +15,17 @@ use consign_core::route::DestinationName;
 use uuid::Uuid;
 
 use super::{EffectRecords, InDoubtRecord, ResultRecord};
+use crate::driver::catalog::own_columns;
 use crate::driver::failure::outdated_table;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::outbox::prepared::Prepared;
 use crate::sql::{
     CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT, EXTEND_CONSIGN_EFFECT, File, IN_DOUBT_DELETE,
     IN_DOUBT_NEW_KEY, IN_DOUBT_SELECT, IN_DOUBT_SHARE_IDS, RESTORE_CONSIGN_EFFECT, RESULT_DELETE,
     RESULT_SELECT,
 };
-use crate::statement::flag::Flag;
-use crate::table::introspection::catalog::own_columns;
 use crate::table::mapping::{Identifier, Names, OutboxMapping};
 
 /// Maximum rounding error of a `created_at` column without fractional seconds.

@@ -20,12 +20,12 @@ use super::before_call::{CallHistory, StartingCall, insert, record_calls};
 use super::results;
 use super::tables::CallTables;
 use crate::driver::database::{Backend, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, query};
+use crate::flag::Flag;
 use crate::outbox::Outbox;
-use crate::outbox::relay::settling::micros;
 use crate::sql::{IN_DOUBT_ATTEMPT_ENDED, IN_DOUBT_RETRY};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
+use crate::table::numbers::micros;
 
 /// Maximum number of calls per INSERT, so that the statement fits one packet.
 const BATCH_MAX: usize = 64;

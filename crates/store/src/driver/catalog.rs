@@ -11,16 +11,18 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::Database;
+use crate::driver::catalog::new_index::IndexBuild;
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::outdated_table;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
-use crate::schema::PENDING_INDEX;
+use crate::flag::Flag;
 use crate::sql::{File, INTROSPECT_AUTOMATIC, INTROSPECT_TABLE};
-use crate::statement::flag::Flag;
 use crate::table::introspection::{Column, Index, TableShape};
-use crate::table::mapping::{Identifier, Names, OutboxMapping, own_names};
-use crate::table::new_index::IndexBuild;
+use crate::table::mapping::{Identifier, Names, OutboxMapping, PENDING_INDEX, own_names};
+
+pub(crate) mod new_index;
+pub mod search_path;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TableKind {

@@ -8,8 +8,8 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::SourceTable;
 use crate::driver::database::Database;
+use crate::outbox::source::SourceTable;
 use crate::table::introspection::{Column, ColumnKind};
 use crate::table::mapping::Identifier;
 

@@ -11,11 +11,12 @@ use futures_util::FutureExt;
 use serde::Serialize;
 
 use crate::driver::dialect::Dialect;
-use crate::statement::flag::{Flag, enabled_flags};
+use crate::driver::{Backend, catalog};
+use crate::flag::{Flag, enabled_flags};
+use crate::outbox::Outbox;
+use crate::sql;
 use crate::statement::{ParsedTemplate, Rendering, TemplatePart};
-use crate::table::introspection::catalog;
 use crate::table::mapping::{MarkerMapping, OutboxMapping, own_names};
-use crate::{Backend, Outbox, sql};
 
 /// A statement for one database and its tables. Each list has one item.
 #[derive(Clone, Debug, Default, Serialize)]

@@ -23,10 +23,10 @@ use crate::driver::unit::UnitError;
 use crate::outbox::append::Appending;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::settling::BatchSelection;
-use crate::outbox::relay::settling::micros;
 use crate::sql::{IN_DOUBT_DOUBLE, IN_DOUBT_LATE_RESPONSE, RESULT_DOUBLE, RESULT_INSERT};
 use crate::table::append::AppendError;
 use crate::table::diagnostic::cut;
+use crate::table::numbers::micros;
 
 /// The provider responses in a batch of settlements.
 #[derive(Debug)]

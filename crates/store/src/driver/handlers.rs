@@ -14,8 +14,8 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::Statements;
+use crate::driver::transaction::TransactionState;
 use crate::driver::unit::Pending;
-use crate::inbox::transaction::TransactionState;
 
 /// Maximum number of cached plans. A config has a few statements per consumer.
 const PLANS_MAX: usize = 256;

@@ -27,7 +27,7 @@ use tokio::time::timeout;
 use super::InDoubtTable;
 use super::before_call::StartingCall;
 use super::record_lookup::Lookup;
-use crate::inbox::push_cutoff::PushCutoff;
+use crate::outbox::effect::push_cutoff::PushCutoff;
 
 /// Finds the claimed pushes whose event id has no record. Use it only for a handler whose duplicates are harmless.
 #[derive(Debug)]

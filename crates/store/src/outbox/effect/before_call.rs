@@ -12,14 +12,14 @@ use consign_failpoint as failpoint;
 
 use super::EffectRecords;
 use super::tables::{CallTable, CallTables, RequestOrigin, StoredCalls};
+use crate::driver::catalog;
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::settling::micros;
 use crate::sql::{EFFECT_SAME_OUTBOX, IN_DOUBT_ADOPT, IN_DOUBT_INSERT, RESULT_ADOPT};
-use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
+use crate::table::numbers::micros;
 
 /// A call about to start. Without a fingerprint, any record with its outbox and event id counts as a match.
 #[derive(Clone, Debug)]

@@ -4,17 +4,19 @@ use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
+use crate::driver::catalog;
 use crate::driver::database::Database;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::findings::unclaimable::STATUS_VALUES_MAX;
-use crate::findings::{ids, missing_columns_fix, status_column};
+use crate::findings::{ids, missing_columns_fix};
+use crate::flag::Flag;
 use crate::sql::{INTROSPECT_NAMES, UNTAKEN_WORD};
-use crate::statement::flag::Flag;
-use crate::statement::rendered::Sql;
 use crate::table::ids::UuidBytes;
-use crate::table::introspection::{Column, TableShape, catalog};
+use crate::table::introspection::{Column, TableShape};
 use crate::table::mapping::{Identifier, OUTBOX_REQUIRED, OutboxMapping};
+use crate::table::status_column;
 
 impl Database {
     /// Returns the names of all tables and views as a config spells them. [`Identifier::table`] may reject some.

@@ -17,12 +17,12 @@ use tokio::sync::Mutex;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::is_missing;
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
-use crate::inbox::cutoff::{TRUSTED_FOR, release_time};
 use crate::operators::clock::database_time;
-use crate::outbox::relay::settling::count;
+use crate::operators::cutoff::{TRUSTED_FOR, release_time};
 use crate::sql::{CUTOFF_POLL, PUSH_RELEASE_RECORD, PUSH_RELEASE_SELECT};
-use crate::statement::rendered::Sql;
+use crate::table::numbers::count;
 
 /// How long to remember a shard's time, or that the table of cut-offs cannot be read.
 const RECHECK_AFTER: Duration = Duration::from_mins(1);

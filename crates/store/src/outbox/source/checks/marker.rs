@@ -6,7 +6,7 @@ use consign_core::ports::StoreError;
 
 use super::CheckDepth;
 use crate::driver::database::Database;
-use crate::{Intake, SourceTable, StrandedRows};
+use crate::outbox::source::{Intake, SourceTable, StrandedRows};
 
 /// Reports values that the table would reject, a missing index on pending rows, and rows in a state that no
 /// relay publishes. `source` runs the queries on the source table.

@@ -74,7 +74,7 @@ pub(crate) trait Migrations {
 }
 
 /// Runs the steps, and never rebuilds a table without a warning.
-pub(super) async fn run(
+pub(crate) async fn run(
     session: &mut Session<'_>,
     steps: Vec<Step>,
     rebuilds: Rebuilds,

@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 use consign_core::event::{EventId, NewEvent};
 use uuid::Uuid;
 
-use super::{IdKind, IdSettings, UuidBytes};
 use crate::driver::session::{Bind, ColumnKey, Row};
 use crate::table::append::{AppendError, generate_id};
+use crate::table::ids::{IdKind, IdSettings, UuidBytes};
 use crate::table::introspection::{Column, TableShape};
 
 /// The id format of an outbox.

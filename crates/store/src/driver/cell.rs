@@ -75,7 +75,7 @@ impl CellForm {
     ///
     /// A cast to text would lose data: MySQL prints 6 digits of a FLOAT and SQLite 15 of a REAL, and MySQL's
     /// cast returns NULL for invalid text and for a result above `max_allowed_packet`.
-    pub(super) fn select_expressions(self, dialect: Dialect, name: &str) -> String {
+    pub(crate) fn select_expressions(self, dialect: Dialect, name: &str) -> String {
         let call = match self {
             Self::Timestamp => "@cell_timestamp('column')",
             Self::Bits => "@cell_bits('column')",
@@ -88,7 +88,7 @@ impl CellForm {
     }
 
     /// Decodes the two result columns that start at the index `index`.
-    pub(super) fn read(self, dialect: Dialect, row: &Row, index: usize) -> Result<Cell, sqlx::Error> {
+    pub(crate) fn read(self, dialect: Dialect, row: &Row, index: usize) -> Result<Cell, sqlx::Error> {
         // A value's own storage class overrides its column's form, except for times in text and UUIDs in
         // blobs.
         let form = if dialect.scanning.has_storage_classes {
@@ -128,7 +128,7 @@ impl CellForm {
     }
 
     /// Converts a value that the database sent as text or bytes.
-    pub(super) fn bytes(self, bytes: Vec<u8>) -> Cell {
+    pub(crate) fn bytes(self, bytes: Vec<u8>) -> Cell {
         if self == Self::Uuid
             && let Ok(uuid) = uuid::Uuid::from_slice(&bytes)
         {
@@ -150,7 +150,7 @@ impl CellForm {
 /// The type of a single SQLite value, since any column can hold any type. NULL is read as an absent blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(super) enum StorageClass {
+pub(crate) enum StorageClass {
     Integer = b'i',
     Real = b'r',
     Text = b't',
@@ -159,19 +159,19 @@ pub(super) enum StorageClass {
 
 impl StorageClass {
     /// Returns the class whose name begins with this letter.
-    pub(super) fn of(initial: u8) -> Self {
+    pub(crate) fn of(initial: u8) -> Self {
         [Self::Integer, Self::Real, Self::Text]
             .into_iter()
             .find(|class| *class as u8 == initial)
             .unwrap_or(Self::Blob)
     }
 
-    pub(super) fn read(row: &Row, index: usize) -> Result<Self, sqlx::Error> {
+    pub(crate) fn read(row: &Row, index: usize) -> Result<Self, sqlx::Error> {
         Ok(row.get::<Vec<u8>>(index)?.first().copied().map_or(Self::Blob, Self::of))
     }
 
     /// Reads a key column of this class, for the position at which the scan's next page starts.
-    pub(super) fn key(self, row: &Row, index: usize) -> Result<Vec<u8>, sqlx::Error> {
+    pub(crate) fn key(self, row: &Row, index: usize) -> Result<Vec<u8>, sqlx::Error> {
         match self {
             Self::Integer => Ok(row.get::<i64>(index)?.to_string().into()),
             Self::Real => Ok(row.get::<f64>(index)?.to_string().into()),
@@ -180,7 +180,7 @@ impl StorageClass {
     }
 
     /// The inverse of [`StorageClass::key`]; `None` for text that is not UTF-8, which the driver cannot bind.
-    pub(super) fn bind(self, key: &[u8]) -> Option<Bind<'_>> {
+    pub(crate) fn bind(self, key: &[u8]) -> Option<Bind<'_>> {
         let text = std::str::from_utf8(key).ok();
         match self {
             Self::Integer => text?.parse().ok().map(Bind::Integer),

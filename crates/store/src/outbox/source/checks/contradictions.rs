@@ -14,8 +14,8 @@ use consign_core::ports::StoreError;
 use super::spellings::{PENDING_VALUES, SENT_VALUES, TRUTHS, TimePurpose, is_boolean, is_version, truth};
 use crate::driver::database::Database;
 use crate::outbox::source::sample::{self, Sampled, SampledValue, Time};
+use crate::outbox::source::{ColumnValue, SourceTable};
 use crate::table::introspection::ColumnKind;
-use crate::{ColumnValue, SourceTable};
 
 /// Clocks may differ by minutes, whereas time zones differ by at least half an hour and at most 26 hours.
 pub(crate) const CLOCK_SKEW_SECONDS_MAX: i64 = 600;

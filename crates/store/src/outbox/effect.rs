@@ -7,7 +7,8 @@
 //! *reference* is its own id for what it did, such as a payment id.
 //!
 //! This file has the records. `in_doubt` and `before_call` write them before a call, `results` and `follow_up`
-//! after it, and `operators` lists and resolves them. All use the two tables through `tables`.
+//! after it, and `operators` lists and resolves them. All use the two tables through `tables`. `push_cutoff` stops
+//! the direct pushes that are older than a marker purge.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -17,14 +18,15 @@ use consign_core::event::EventId;
 use consign_core::route::DestinationName;
 
 use crate::driver::session::{Bind, Query, Row};
-use crate::outbox::relay::settling::count;
 use crate::table::diagnostic::cut;
+use crate::table::numbers::count;
 
 mod before_call;
 pub mod first_push;
 pub(crate) mod follow_up;
 mod in_doubt;
 mod operators;
+pub mod push_cutoff;
 pub(crate) mod record_lookup;
 pub(crate) mod results;
 pub(crate) mod tables;

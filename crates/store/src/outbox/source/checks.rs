@@ -21,16 +21,17 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::failure::is_missing;
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
-use crate::driver::zone_literal;
+use crate::driver::{Backend, catalog, zone_literal};
+use crate::flag::{Flag, enabled_flags};
+use crate::outbox::Outbox;
+use crate::outbox::source::{Intake, SourceTable};
 use crate::sql::COPY_TRIGGER;
-use crate::statement::flag::{Flag, enabled_flags};
-use crate::statement::rendered::Sql;
 use crate::table::headers;
 use crate::table::ids::UuidBytes;
-use crate::table::introspection::{Column, ColumnKind, catalog};
+use crate::table::introspection::{Column, ColumnKind};
 use crate::table::mapping::{Identifier, OutboxMapping};
-use crate::{Backend, Intake, Outbox, SourceTable};
 
 pub mod contradictions;
 mod deletes;

@@ -23,12 +23,13 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
+use crate::driver::rendered::Sql;
 use crate::driver::session::query;
+use crate::driver::{Backend, catalog};
+use crate::outbox::Outbox;
+use crate::outbox::source::{SourceOutbox, SourceTable};
 use crate::sql::{FOREIGN_DELETE_ADD, FOREIGN_DELETE_SELECT, INTROSPECT_DELETES};
-use crate::statement::rendered::Sql;
-use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
-use crate::{Backend, Outbox, SourceOutbox, SourceTable};
 
 /// The number of looks after which the server has certainly counted one of this relay's deletes.
 const COUNTED_AFTER: usize = 24;

@@ -12,9 +12,9 @@ use std::time::Duration;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
+use crate::driver::catalog;
 use crate::driver::database::Database;
 use crate::outbox::source::{ColumnValue, SourceTable};
-use crate::table::introspection::catalog;
 
 /// Starts the subject of an entry. The relay's id follows.
 const SUBJECT: &str = "pending ";

@@ -17,8 +17,8 @@ use super::tables::{CallTables, StoredCalls};
 use crate::driver::database::Database;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::inbox::push_cutoff::PushCutoff;
 use crate::outbox::Outbox;
+use crate::outbox::effect::push_cutoff::PushCutoff;
 use crate::outbox::prepared::Prepared;
 use crate::sql::FIRST_PUSH_CHECK;
 

@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use crate::driver::dialect::Dialect;
+use crate::flag::{Flag, enabled_flags};
 use crate::sql::File;
-use crate::statement::flag::{Flag, enabled_flags};
 use crate::statement::{ParsedTemplate, Rendering, TemplatePart};
 use crate::table::introspection::TableShape;
 use crate::table::mapping::Names;
