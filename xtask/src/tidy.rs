@@ -3,11 +3,13 @@
 //!
 //! - [`advice`]: every `doctor` finding has a test for its suggested fix.
 //! - [`arrows`]: allowed dependencies between crates. [`statements`]: the store's SQL files and drivers.
+//! - [`layers`]: allowed imports between the store's modules.
 //! - [`text`]: file length, module names and banned words. [`proofs`]: tests named in the indexes exist.
 //! - [`translations`]: a Chinese page has the headings and code blocks of its English page.
 
 mod advice;
 mod arrows;
+mod layers;
 pub mod proofs;
 mod statements;
 mod text;
@@ -39,6 +41,7 @@ pub fn check() -> Result<()> {
         findings.extend(proofs::check(&root, file, content));
         findings.extend(advice::check(&root, file, content));
     }
+    findings.extend(layers::check(&files));
     findings.extend(statements::check(&files));
     findings.extend(translations::check(&files));
     for finding in &findings {
