@@ -2,25 +2,29 @@
 //! tables, its embedded queue and its config for the upgrade tests.
 //!
 //! - [`scenario`] reads the steps, and [`stage`] runs them. [`handler`] is the HTTP endpoint that they use.
-//! - [`database`] and [`queue`] run SQL and write the dumps.
+//! - [`database`] runs SQL and writes the dumps, through [`server`] or [`sqlite`].
+//!
+//! An existing file stands for data that users have, so the command writes only the files that a format lacks.
 
 mod database;
 mod handler;
-mod queue;
 mod scenario;
+mod server;
+mod sqlite;
 mod stage;
 
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::services::catalog::Service;
-use crate::services::server::{self, UpResult};
+use crate::services::server::{UpResult, up};
 use crate::services::site::Site;
 use crate::{services, workspace};
-use database::Database;
+use database::{Database, Dialect};
 use scenario::Scenario;
 use stage::Stage;
 
@@ -28,7 +32,11 @@ use stage::Stage;
 const TESTS: &str = "crates/cli/tests/chain/upgrade";
 /// The first format whose release can run the scenario.
 const FIRST_FORMAT: i64 = 3;
-const SERVERS: [Service; 2] = [Service::Postgres, Service::Mysql];
+/// Replaces the stage's folder in a dump, because a relay records the absolute path of its embedded queue.
+const NEUTRAL_FOLDER: &str = "/srv/shop";
+
+const SERVERS: &[Dialect] = &[Dialect::Postgres, Dialect::Mysql];
+const ALL: &[Dialect] = &[Dialect::Postgres, Dialect::Mysql, Dialect::Sqlite];
 
 /// A scenario, and the place of its dumps.
 struct ScenarioFile {
@@ -36,18 +44,39 @@ struct ScenarioFile {
     /// The folder within that of the format.
     subfolder: &'static str,
     first_format: i64,
+    databases: &'static [Dialect],
 }
 
-const SCENARIOS: [ScenarioFile; 3] = [
-    ScenarioFile { name: "scenario.toml", subfolder: "", first_format: FIRST_FORMAT },
-    ScenarioFile { name: "ordered.toml", subfolder: "ordered", first_format: 5 },
-    ScenarioFile { name: "exclusive.toml", subfolder: "exclusive", first_format: 5 },
+/// SQLite has no exclusive mode, and `worker.py` needs a server.
+const SCENARIOS: [ScenarioFile; 5] = [
+    ScenarioFile { name: "scenario.toml", subfolder: "", first_format: FIRST_FORMAT, databases: ALL },
+    ScenarioFile { name: "ordered.toml", subfolder: "ordered", first_format: 5, databases: ALL },
+    ScenarioFile { name: "exclusive.toml", subfolder: "exclusive", first_format: 5, databases: SERVERS },
+    ScenarioFile { name: "records.toml", subfolder: "records", first_format: 9, databases: ALL },
+    ScenarioFile { name: "worker.toml", subfolder: "worker", first_format: 9, databases: SERVERS },
 ];
 
 struct Options {
     binary: PathBuf,
+    /// An interpreter that has the release's Python package.
+    python: Option<PathBuf>,
+    /// `library.rs`, built with the release's crate.
+    library: Option<PathBuf>,
     format: i64,
     release: Option<String>,
+}
+
+/// One scenario on one database.
+struct Dump {
+    scenario: &'static ScenarioFile,
+    dialect: Dialect,
+    folder: PathBuf,
+}
+
+impl Dump {
+    fn file(&self, extension: &str) -> PathBuf {
+        self.folder.join(format!("{}.{extension}", self.dialect.name()))
+    }
 }
 
 pub fn run(words: &[&str]) -> Result<ExitCode> {
@@ -58,24 +87,23 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
             return Ok(ExitCode::from(2));
         }
     };
-    let target = workspace::root().join(TESTS).join(format!("format{}", options.format));
-    ensure!(
-        !target.exists(),
-        "{} exists, and stands for data that users have: delete it first if you mean to replace it",
-        target.display()
-    );
+    let dumps = missing_dumps(options.format);
+    ensure!(!dumps.is_empty(), "format {} already has all its dumps", options.format);
     let site = Site::from_environment()?;
     // A second run would use the same databases.
     let _lock = site.lock("dump")?;
 
     let mut started = Vec::new();
-    let outcome = start_servers(&site, &mut started).and_then(|()| write_dumps(&site, &options, &target));
+    let outcome =
+        start_servers(&site, &dumps, &mut started).and_then(|()| write_dumps(&site, &options, &dumps));
     let stopped = services::down(&site, &started);
     outcome.and(stopped)
 }
 
 fn parse(mut words: &[&str]) -> Result<Options> {
     let mut binary = None;
+    let mut python = None;
+    let mut library = None;
     let mut format = None;
     let mut release = None;
     loop {
@@ -83,6 +111,15 @@ fn parse(mut words: &[&str]) -> Result<Options> {
             [] => break,
             ["--binary", file, rest @ ..] => {
                 binary = Some(fs::canonicalize(file).with_context(|| format!("cannot find {file}"))?);
+                rest
+            }
+            ["--python", file, rest @ ..] => {
+                // Following the link would leave a virtual environment.
+                python = Some(std::path::absolute(file)?);
+                rest
+            }
+            ["--library", file, rest @ ..] => {
+                library = Some(std::path::absolute(file)?);
                 rest
             }
             ["--format", number, rest @ ..] => {
@@ -94,69 +131,93 @@ fn parse(mut words: &[&str]) -> Result<Options> {
                 release = Some((*name).to_owned());
                 rest
             }
-            [option @ ("--binary" | "--format" | "--release")] => bail!("{option} needs a value"),
+            [option @ ("--binary" | "--python" | "--library" | "--format" | "--release")] => {
+                bail!("{option} needs a value")
+            }
             [option, ..] => bail!("unknown option `{option}`"),
         };
     }
     let (binary, format) = binary.zip(format).context("dump needs --binary and --format")?;
-    Ok(Options { binary, format, release })
+    Ok(Options { binary, python, library, format, release })
 }
 
-fn start_servers(site: &Site, started: &mut Vec<Service>) -> Result<()> {
-    for service in SERVERS {
-        if matches!(server::up(site, service)?, UpResult::Started(_)) {
+fn missing_dumps(format: i64) -> Vec<Dump> {
+    let target = workspace::root().join(TESTS).join(format!("format{format}"));
+    let mut dumps = Vec::new();
+    for scenario in SCENARIOS.iter().filter(|scenario| scenario.first_format <= format) {
+        let dump = |&dialect| Dump { scenario, dialect, folder: target.join(scenario.subfolder) };
+        dumps.extend(scenario.databases.iter().map(dump).filter(|dump| !dump.file("sql").exists()));
+    }
+    dumps
+}
+
+fn start_servers(site: &Site, dumps: &[Dump], started: &mut Vec<Service>) -> Result<()> {
+    let needed = SERVERS.iter().filter(|&&dialect| dumps.iter().any(|dump| dump.dialect == dialect));
+    for service in needed.filter_map(|dialect| dialect.service()) {
+        if matches!(up(site, service)?, UpResult::Started(_)) {
             started.push(service);
         }
     }
     Ok(())
 }
 
-/// Writes no file unless every scenario has reached its states on every server.
-fn write_dumps(site: &Site, options: &Options, target: &Path) -> Result<()> {
+/// Writes each dump once its scenario has reached all states. After a failure, the next run continues with that dump.
+fn write_dumps(site: &Site, options: &Options, dumps: &[Dump]) -> Result<()> {
     let release = match &options.release {
         Some(name) => name.clone(),
         None => output(Command::new(&options.binary).arg("--version"))?.trim().to_owned(),
     };
     let origin = format!("Written by `cargo xtask dump` with release {release}. Do not edit.");
-    let mut dumps = Vec::new();
-    for scenario in SCENARIOS.iter().filter(|scenario| scenario.first_format <= options.format) {
-        dumps.push((target.join(scenario.subfolder), dump_scenario(site, options, scenario.name, &origin)?));
-    }
 
-    for (folder, files) in dumps {
-        fs::create_dir(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
-        for (file, text) in files {
-            fs::write(folder.join(file), text.trim_end().to_owned() + "\n")?;
-        }
+    dumps.iter().try_for_each(|dump| write_dump(site, options, dump, &origin))
+}
+
+fn write_dump(site: &Site, options: &Options, dump: &Dump, origin: &str) -> Result<()> {
+    let (file, name) = (dump.scenario.name, dump.dialect.name());
+    let scenario = Scenario::read(&workspace::root().join(TESTS).join(file), options.format, dump.dialect)?;
+    let config_text = dump.dialect.adapt_config(&scenario.config);
+    // Both servers share a config.
+    let config =
+        if dump.dialect == Dialect::Sqlite { dump.file("toml") } else { dump.folder.join("consign.toml") };
+    let has_config = config.exists();
+    ensure!(
+        !has_config || fs::read_to_string(&config)?.trim_end().ends_with(config_text.trim_end()),
+        "the config of {file} differs from {}: give the changed entry `since`",
+        config.display()
+    );
+
+    let folder = workspace::root().join("target/dump").join(name);
+    let database = Database::create(site, dump.dialect, &folder)?;
+    let mut stage = Stage::new(options, &database, &folder, &config_text)?;
+    let states = stage.play(&scenario).with_context(|| {
+        format!("{file} failed on {name}; the processes' logs are in {}", folder.display())
+    })?;
+
+    // The tests move the dump's times by the difference between this time and their own.
+    let header =
+        format!("-- {origin}\n-- Unix time: {}\n\n", stage.queue.query("SELECT unixepoch()")?.trim());
+    let tables = database.dump()?.replace(&*folder.canonicalize()?.to_string_lossy(), NEUTRAL_FOLDER);
+    let queue = stage.queue.dump()?;
+    database.remove()?;
+
+    if !has_config {
+        write_new(&config, &format!("# {origin}\n\n{config_text}"))?;
     }
-    eprintln!("dump: wrote {}", target.display());
+    if !queue.is_empty() {
+        write_new(&dump.file("queue.sql"), &format!("{header}{queue}"))?;
+    }
+    write_new(&dump.file("sql"), &format!("{header}{tables}"))?;
+    eprintln!("dump: {file} on {name} reached {states} states; wrote {}", dump.file("sql").display());
     Ok(())
 }
 
-/// Runs the scenario in `file` on every server, and returns the name and the text of each file of its dump.
-fn dump_scenario(site: &Site, options: &Options, file: &str, origin: &str) -> Result<Vec<(String, String)>> {
-    let scenario = Scenario::read(&workspace::root().join(TESTS).join(file), options.format)?;
-    let mut files = vec![("consign.toml".to_owned(), format!("# {origin}\n\n{}", scenario.config))];
-
-    for service in SERVERS {
-        let name = service.name();
-        let folder = workspace::root().join("target/dump").join(name);
-        let database = Database::create(site, service)?;
-        let mut stage = Stage::new(&options.binary, &database, &folder, &scenario.config)?;
-        let states = stage.play(&scenario).with_context(|| {
-            format!("{file} failed on {name}; the processes' logs are in {}", folder.display())
-        })?;
-        eprintln!("dump: {file} on {name}: reached {states} states");
-
-        // The tests move the dump's times by the difference between this time and their own.
-        let header =
-            format!("-- {origin}\n-- Unix time: {}\n\n", stage.queue.query("SELECT unixepoch()")?.trim());
-        files.push((format!("{name}.sql"), format!("{header}{}", database.dump()?)));
-        files.push((format!("{name}.queue.sql"), format!("{header}{}", stage.queue.dump()?)));
-        database.remove()?;
-    }
-
-    Ok(files)
+/// Fails if the file exists.
+fn write_new(file: &Path, text: &str) -> Result<()> {
+    let write = || {
+        file.parent().map_or(Ok(()), fs::create_dir_all)?;
+        writeln!(fs::File::create_new(file)?, "{}", text.trim_end())
+    };
+    write().with_context(|| format!("cannot create {}", file.display()))
 }
 
 /// Runs a command, and returns its standard output.

@@ -124,8 +124,9 @@ usage: cargo xtask <command>
   compare --wire [--binary FILE] [--only mysql|postgres] [--json]
         check that Debezium and consign's preset write the same Kafka records for the same rows
 
-  dump --binary FILE --format N [--release NAME]
-        drive the release's binary into the states of the upgrade tests, and write its tables, queue and config
+  dump --binary FILE --format N [--release NAME] [--python FILE] [--library FILE]
+        drive the release's binary into the states of the upgrade tests, and write the dumps that the format lacks
+        from format 9 on, also name a Python that has the release's package, and library.rs built with its crate
         NAME is recorded in the files; by default it is the binary's version
 
   dist [--binary FILE] [--portable FILE]

@@ -22,14 +22,14 @@ pub struct Request {
 
 impl Handler {
     /// Listens on a free port until xtask exits.
-    pub fn start() -> Result<Self> {
+    pub fn start(format: i64) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let url = format!("http://{}/events", listener.local_addr()?);
         let (sender, requests) = mpsc::channel();
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let sender = sender.clone();
-                thread::spawn(move || serve(&stream, &sender));
+                thread::spawn(move || serve(&stream, &sender, format));
             }
         });
         Ok(Self { url, requests })
@@ -37,7 +37,7 @@ impl Handler {
 }
 
 /// Serves a connection until the client closes it.
-fn serve(mut stream: &TcpStream, requests: &Sender<Request>) -> Option<()> {
+fn serve(mut stream: &TcpStream, requests: &Sender<Request>, format: i64) -> Option<()> {
     let mut reader = BufReader::new(stream);
     loop {
         let request = read_request(&mut reader)?;
@@ -46,8 +46,8 @@ fn serve(mut stream: &TcpStream, requests: &Sender<Request>) -> Option<()> {
         } else if request.name.contains("unavailable") {
             503
         } else if request.name.contains("rejected") {
-            // Only 422 rejects a push. For other calls, 402 saves a retry.
-            if request.is_push { 422 } else { 402 }
+            // From format 5 on, only 422 rejects a push. For other calls, 402 saves a retry.
+            if request.is_push && format >= 5 { 422 } else { 402 }
         } else {
             let hangs = request.name.contains("hangs");
             requests.send(request).ok()?;

@@ -7,6 +7,8 @@ use anyhow::{Context, Result, bail};
 use toml::{Table, Value};
 
 /// The config and the steps for one format.
+use super::database::Dialect;
+
 pub struct Scenario {
     pub config: String,
     pub steps: Vec<Step>,
@@ -14,11 +16,10 @@ pub struct Scenario {
 
 #[derive(Default)]
 pub struct Step {
-    /// The only server on which the step runs.
-    pub only: Option<String>,
     pub stop: Option<String>,
     pub kill: Option<String>,
     pub command: Vec<String>,
+    pub exit_code: i64,
     pub start: Option<String>,
     pub environment: Vec<(String, String)>,
     /// The statements that insert the step's events, and then its own.
@@ -29,17 +30,16 @@ pub struct Step {
 }
 
 impl Scenario {
-    pub fn read(file: &Path, format: i64) -> Result<Self> {
-        let read = || Self::parse(&fs::read_to_string(file)?, format);
+    pub fn read(file: &Path, format: i64, dialect: Dialect) -> Result<Self> {
+        let read = || Self::parse(&fs::read_to_string(file)?, format, dialect);
         read().with_context(|| format!("cannot read {}", file.display()))
     }
 
-    fn parse(source: &str, format: i64) -> Result<Self> {
+    fn parse(source: &str, format: i64, dialect: Dialect) -> Result<Self> {
         let document: Value = toml::from_str(source)?;
         let entries = |key: &str| -> Result<Vec<&Value>> {
-            let bound = |entry: &Value, key| entry.get(key).and_then(Value::as_integer).unwrap_or(format);
-            let applies = |entry: &&Value| (bound(entry, "since")..=bound(entry, "last")).contains(&format);
-            Ok(list(field(&document, key)?)?.iter().filter(applies).collect())
+            let entries = list(field(&document, key)?)?.iter();
+            Ok(entries.filter(|entry| applies(entry, format, dialect)).collect())
         };
         let config = entries("config")?.into_iter().map(|entry| text(field(entry, "text")?));
         let steps = entries("step")?.into_iter().map(|entry| Step::parse(entry, field(&document, "insert")?));
@@ -50,16 +50,24 @@ impl Scenario {
     }
 }
 
+fn applies(entry: &Value, format: i64, dialect: Dialect) -> bool {
+    let bound = |key| entry.get(key).and_then(Value::as_integer).unwrap_or(format);
+    let only = entry.get("only").and_then(Value::as_array);
+    (bound("since")..=bound("last")).contains(&format)
+        && (dialect != Dialect::Sqlite || bound("sqlite_since") <= format)
+        && only.is_none_or(|only| only.contains(&dialect.name().into()))
+}
+
 impl Step {
     fn parse(entry: &Value, inserts: &Value) -> Result<Self> {
         let mut step = Self::default();
         for (key, value) in table(entry)? {
             match key.as_str() {
-                "since" | "last" | "table" => {}
-                "only" => step.only = Some(text(value)?),
+                "since" | "last" | "sqlite_since" | "only" | "table" => {}
                 "stop" => step.stop = Some(text(value)?),
                 "kill" => step.kill = Some(text(value)?),
                 "command" => step.command = texts(value)?,
+                "exit_code" => step.exit_code = value.as_integer().context("exit_code is not a number")?,
                 "start" => step.start = Some(text(value)?),
                 "environment" => step.environment = pairs(value)?,
                 "events" => {
@@ -125,7 +133,7 @@ mod tests {
     fn a_step_applies_from_its_first_format_on() {
         let file = workspace::root().join(TESTS).join("scenario.toml");
         let has = |format, wanted: &str| {
-            let steps = Scenario::read(&file, format).unwrap().steps;
+            let steps = Scenario::read(&file, format, Dialect::Postgres).unwrap().steps;
             steps.iter().flat_map(|step| &step.states).any(|(name, _)| name == wanted)
         };
 
@@ -135,7 +143,11 @@ mod tests {
 
     #[test]
     fn a_misspelt_key_is_an_error() {
-        let scenario = Scenario::parse("config = []\ninsert = {}\n[[step]]\nstates.new = 'SELECT 1'", 3);
+        let scenario = Scenario::parse(
+            "config = []\ninsert = {}\n[[step]]\nstates.new = 'SELECT 1'",
+            3,
+            Dialect::Postgres,
+        );
 
         assert_eq!(scenario.err().unwrap().to_string(), "a step has the unknown key `states`");
     }

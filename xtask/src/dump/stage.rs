@@ -12,46 +12,52 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::database::Database;
 use super::handler::Handler;
-use super::output;
-use super::queue::Queue;
 use super::scenario::{Scenario, Step};
+use super::sqlite::SqliteFile;
+use super::{Options, TESTS};
 use crate::services::process::until;
+use crate::workspace;
 
 const WAIT_LIMIT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Stage<'a> {
-    binary: &'a Path,
+    options: &'a Options,
     database: &'a Database<'a>,
     folder: &'a Path,
-    pub queue: Queue,
+    pub queue: SqliteFile,
     handler: Handler,
     /// The running processes, by their command.
     processes: HashMap<String, Process>,
 }
 
 impl<'a> Stage<'a> {
-    /// Empties `folder`, which will hold the config, the embedded queue and the logs.
-    pub fn new(binary: &'a Path, database: &'a Database, folder: &'a Path, config: &str) -> Result<Self> {
+    /// Empties `folder`, which will hold the config, the SQLite files and the logs.
+    pub fn new(options: &'a Options, database: &'a Database, folder: &'a Path, config: &str) -> Result<Self> {
         if folder.exists() {
             fs::remove_dir_all(folder).with_context(|| format!("cannot remove {}", folder.display()))?;
         }
         fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
         fs::write(folder.join("consign.toml"), config)?;
-        let queue = Queue::new(folder.join("queue.db"))?;
-        Ok(Self { binary, database, folder, queue, handler: Handler::start()?, processes: HashMap::new() })
+        let queue = SqliteFile::new(folder.join("queue.db"))?;
+        Ok(Self {
+            options,
+            database,
+            folder,
+            queue,
+            handler: Handler::start(options.format)?,
+            processes: HashMap::new(),
+        })
     }
 
     /// Runs the steps, checks that all their states still hold, and returns the number of states.
     pub fn play(&mut self, scenario: &Scenario) -> Result<usize> {
-        let server = self.database.service.name();
-        let steps = scenario.steps.iter().filter(|step| step.only.as_ref().is_none_or(|only| only == server));
-        for step in steps.clone() {
+        for step in &scenario.steps {
             self.run(step)?;
         }
         ensure!(self.processes.is_empty(), "the scenario must stop or kill every process that it starts");
         self.record_requests()?;
-        let states: Vec<_> = steps.flat_map(|step| &step.states).collect();
+        let states: Vec<_> = scenario.steps.iter().flat_map(|step| &step.states).collect();
         for (name, query) in &states {
             ensure!(self.holds(query)?, "the state `{name}` was reached, but did not last: {query}");
         }
@@ -66,14 +72,15 @@ impl<'a> Stage<'a> {
             drop(self.take_process(command)?);
         }
         if !step.command.is_empty() {
-            output(self.consign().args(&step.command)).with_context(|| step.command.join(" "))?;
+            self.run_command(step).with_context(|| step.command.join(" "))?;
         }
         if let Some(command) = &step.start {
             let log = self.folder.join(format!("{command}.log"));
             let log = OpenOptions::new().create(true).append(true).open(log)?;
-            let mut consign = self.consign();
-            consign.arg(command).envs(step.environment.clone()).stdout(log.try_clone()?).stderr(log);
-            self.processes.insert(command.clone(), Process(consign.spawn().context("cannot start consign")?));
+            let mut program = self.program(command, step)?;
+            let child = program.stdout(log.try_clone()?).stderr(log).spawn();
+            let child = child.with_context(|| format!("cannot start {command}"))?;
+            self.processes.insert(command.clone(), Process(child));
         }
         if !step.sql.is_empty() {
             self.database.transact(&step.sql)?;
@@ -87,12 +94,35 @@ impl<'a> Stage<'a> {
         Ok(())
     }
 
-    /// Returns a command without this process's variables, which could point it at another database.
-    fn consign(&self) -> Command {
-        let mut command = Command::new(self.binary);
-        command.env_clear().current_dir(self.folder);
+    fn run_command(&self, step: &Step) -> Result<()> {
+        let output = self.program(&step.command[0], step)?.args(&step.command[1..]).output()?;
+        let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+        let is_expected = output.status.code().map(i64::from) == Some(step.exit_code);
+        ensure!(is_expected, "it ended with {}:\n{stdout}{stderr}", output.status);
+        Ok(())
+    }
+
+    /// Returns a command of consign, the worker or the library's service. It lacks this process's variables, which could
+    /// point it at another database.
+    fn program(&self, name: &str, step: &Step) -> Result<Command> {
+        let mut command;
+        if name == "worker" {
+            let python = self.options.python.as_ref().context("this scenario needs --python")?;
+            command = Command::new(python);
+            command.env_clear().env("WORKER_BINARY", &self.options.binary);
+            // A killed worker leaves its temporary folder behind.
+            command.env("TMPDIR", self.folder).arg(workspace::root().join(TESTS).join("worker.py"));
+        } else if name == "library" {
+            command = Command::new(self.options.library.as_ref().context("this scenario needs --library")?);
+            command.env_clear();
+        } else {
+            command = Command::new(&self.options.binary);
+            command.env_clear().arg(name);
+        }
+
         command.env("DATABASE_URL", self.database.url()).env("HANDLER_URL", &self.handler.url);
-        command
+        command.envs(step.environment.clone()).current_dir(self.folder);
+        Ok(command)
     }
 
     fn take_process(&mut self, command: &str) -> Result<Process> {

@@ -7,14 +7,14 @@ use serde_json::Value as Json;
 use toml::Value;
 
 use crate::harness::command::run_command;
-use crate::harness::{Broker, Database, Deployment};
+use crate::harness::{Broker, Database, Deployment, QUEUE_FILE};
 use crate::operations::pushes::Handler;
 
 pub const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chain/upgrade");
 
-/// `mode` is the relay's mode, unless that is the default.
-pub fn folder(format: i64, mode: Option<&str>) -> PathBuf {
-    Path::new(FOLDER).join(format!("format{format}")).join(mode.unwrap_or_default())
+/// `scenario` is `None` for `scenario.toml`.
+pub fn folder(format: i64, scenario: Option<&str>) -> PathBuf {
+    Path::new(FOLDER).join(format!("format{format}")).join(scenario.unwrap_or_default())
 }
 
 /// An event of the scenario.
@@ -41,28 +41,42 @@ pub struct Upgrade {
     pub deployment: Deployment,
     pub events: Vec<Event>,
     handler: Handler,
-    is_postgres: bool,
+    database: Database,
+    has_queue: bool,
 }
 
 impl Upgrade {
-    pub async fn from_dump(format: i64, mode: Option<&str>, database: Database) -> Self {
-        let is_postgres = database == Database::Postgres;
-        let server = if is_postgres { "postgres" } else { "mysql" };
-        let read = |file: &str| std::fs::read_to_string(folder(format, mode).join(file)).unwrap();
-        let steps = steps(format, mode, server);
+    pub async fn from_dump(format: i64, scenario: Option<&str>, database: Database) -> Self {
+        let name = match database {
+            Database::Postgres => "postgres",
+            Database::Sqlite => "sqlite",
+            _ => "mysql",
+        };
+        let folder = folder(format, scenario);
+        let read = |file: &str| std::fs::read_to_string(folder.join(file)).unwrap();
+        let steps = steps(format, scenario, name);
         let deployment = Deployment::new(database, Broker::Embedded).await;
         let handler = Handler::start().await;
         handler.fix();
 
+        let config = read(if database == Database::Sqlite { "sqlite.toml" } else { "consign.toml" });
         // The configs of formats up to 9 may call the key `duplicates` by this other name.
-        let config = read("consign.toml").replace("second_copy =", "duplicates =");
+        let config = config.replace("second_copy =", "duplicates =");
         let config = config.replace("${DATABASE_URL}", &deployment.store_url());
         deployment.write_config(&config.replace("${HANDLER_URL}", &handler.url));
-        let tables = read(&format!("{server}.sql"));
-        deployment.sql().run(&tables).await;
+        let tables = read(&format!("{name}.sql"));
+        if database == Database::Sqlite {
+            deployment.sql().run(&format!("BEGIN; {tables} COMMIT")).await;
+        } else {
+            deployment.sql().run(&tables).await;
+        }
+        // A worker has no queue.
+        let has_queue = config.contains(QUEUE_FILE);
         let queue = deployment.embedded_queue();
-        queue.run(&format!("BEGIN; {} COMMIT", read(&format!("{server}.queue.sql")))).await;
-        let upgrade = Self { deployment, events: events(&steps), handler, is_postgres };
+        if has_queue {
+            queue.run(&format!("BEGIN; {} COMMIT", read(&format!("{name}.queue.sql")))).await;
+        }
+        let upgrade = Self { deployment, events: events(&steps), handler, database, has_queue };
 
         let written_at = tables.lines().find_map(|line| line.strip_prefix("-- Unix time: ")).unwrap();
         upgrade.move_times(queue.number(&format!("SELECT unixepoch() - {written_at}")).await).await;
@@ -85,21 +99,49 @@ impl Upgrade {
         self.move_times(-i64::try_from(time.as_secs()).unwrap()).await;
     }
 
-    /// Adds seconds to every stored time but the application's `occurred_at`, which stored checksums cover.
+    /// Returns SQL that adds seconds to the SQL expression `time`.
+    pub fn add_seconds(&self, time: &str, seconds: i64) -> String {
+        if self.database == Database::Sqlite {
+            // SQLite's functions would drop the microseconds.
+            format!("datetime(substr({time}, 1, 19), '{seconds} seconds') || substr({time}, 20)")
+        } else {
+            format!("{time} + INTERVAL '{seconds}' SECOND")
+        }
+    }
+
+    /// Returns an UPDATE for each column that can hold a time, except `occurred_at`, which stored checksums cover.
+    async fn time_updates(&self, seconds: i64) -> Vec<String> {
+        let is_sqlite = self.database == Database::Sqlite;
+        let columns = if is_sqlite {
+            "SELECT t.name, c.name FROM sqlite_schema AS t, pragma_table_info(t.name) AS c
+             WHERE t.type = 'table' AND c.name <> 'occurred_at' AND c.type = 'TEXT'"
+                .to_owned()
+        } else {
+            let schema = if self.database == Database::Postgres { "current_schema()" } else { "DATABASE()" };
+            format!(
+                "SELECT table_name, column_name FROM information_schema.columns
+                 WHERE table_schema = {schema} AND column_name <> 'occurred_at'
+                     AND (data_type = 'datetime' OR data_type LIKE 'timestamp%')"
+            )
+        };
+        let update = |row: Vec<Option<String>>| {
+            let [table, column] = [0, 1].map(|index| row[index].clone().unwrap());
+            let update = format!("UPDATE {table} SET {column} = {}", self.add_seconds(&column, seconds));
+            if is_sqlite { format!("{update} WHERE {column} LIKE '____-__-__ __:__:__%'") } else { update }
+        };
+        self.deployment.sql().rows(&columns).await.into_iter().map(update).collect()
+    }
+
+    /// Adds seconds to the stored times.
     async fn move_times(&self, seconds: i64) {
-        let schema = if self.is_postgres { "current_schema()" } else { "DATABASE()" };
-        let updates = format!(
-            "SELECT CONCAT('UPDATE ', table_name, ' SET ', column_name, ' = ', column_name, ' + INTERVAL ''{seconds}'' SECOND')
-             FROM information_schema.columns
-             WHERE table_schema = {schema} AND column_name <> 'occurred_at'
-                 AND (data_type = 'datetime' OR data_type LIKE 'timestamp%')"
-        );
-        self.deployment.run(&self.deployment.lines(&updates).await.join("; ")).await;
-        let update = format!(
-            "UPDATE consign_queue_message
-             SET available_at = available_at + {seconds} * 1000, locked_until = locked_until + {seconds} * 1000"
-        );
-        self.deployment.embedded_queue().run(&update).await;
+        self.deployment.run(&self.time_updates(seconds).await.join("; ")).await;
+        if self.has_queue {
+            let update = format!(
+                "UPDATE consign_queue_message
+                 SET available_at = available_at + {seconds} * 1000, locked_until = locked_until + {seconds} * 1000"
+            );
+            self.deployment.embedded_queue().run(&update).await;
+        }
         // A released push of format 6 has the constant 10^15 instead of a time.
         let cutoffs = format!(
             "UPDATE consign_progress SET version = version + {}
@@ -113,16 +155,18 @@ impl Upgrade {
     /// The verification and the consumers' history are JSON, and their times must still match those of the events.
     async fn move_times_in_entries(&self, seconds: i64) {
         let sql = self.deployment.sql();
-        let (time_type, backslash) =
-            if self.is_postgres { ("TIMESTAMPTZ", r"\") } else { ("DATETIME(6)", r"\\") };
+        let (time_type, backslash) = match self.database {
+            Database::Postgres => ("TIMESTAMPTZ", r"\"),
+            Database::Sqlite => ("TEXT", r"\"),
+            _ => ("DATETIME(6)", r"\\"),
+        };
         for row in sql.rows("SELECT subject, facts FROM consign_process WHERE facts LIKE 'state %'").await {
             let [subject, facts] = [0, 1].map(|column| row[column].clone().unwrap());
             let mut entry: Json = serde_json::from_str(facts.trim_start_matches("state ")).unwrap();
             for time in times_in(&mut entry) {
                 *time = if let Some(text) = time.as_str() {
-                    let select =
-                        format!("SELECT CONCAT(CAST('{text}' AS {time_type}) + INTERVAL '{seconds}' SECOND)");
-                    Json::from(self.deployment.first_value(&select).await)
+                    let moved = self.add_seconds(&format!("CAST('{text}' AS {time_type})"), seconds);
+                    Json::from(sql.text(&moved).await.unwrap())
                 } else {
                     Json::from(time.as_i64().unwrap() + seconds)
                 };
@@ -168,6 +212,11 @@ impl Upgrade {
         names
     }
 
+    /// Format 3 has no source table that keeps its rows, and on SQLite no append-only table either.
+    pub fn has_events_in(&self, table: &str) -> bool {
+        self.events.iter().any(|event| event.table == table)
+    }
+
     /// Returns the sorted ids of the events that meet the condition.
     pub fn ids(&self, condition: impl Fn(&Event) -> bool) -> Vec<String> {
         let mut ids: Vec<_> =
@@ -195,13 +244,14 @@ fn times_in(json: &mut Json) -> Vec<&mut Json> {
 }
 
 /// Returns the steps that made the dump.
-fn steps(format: i64, mode: Option<&str>, server: &str) -> Vec<Value> {
-    let file = format!("{FOLDER}/{}.toml", mode.unwrap_or("scenario"));
+fn steps(format: i64, scenario: Option<&str>, database: &str) -> Vec<Value> {
+    let file = format!("{FOLDER}/{}.toml", scenario.unwrap_or("scenario"));
     let scenario: toml::Table = std::fs::read_to_string(file).unwrap().parse().unwrap();
     let applies = |step: &&Value| {
         let bound = |key| step.get(key).and_then(Value::as_integer).unwrap_or(format);
         (bound("since")..=bound("last")).contains(&format)
-            && step.get("only").is_none_or(|only| only.as_str() == Some(server))
+            && (database != "sqlite" || bound("sqlite_since") <= format)
+            && step.get("only").is_none_or(|only| only.as_array().unwrap().contains(&database.into()))
     };
     scenario["step"].as_array().unwrap().iter().filter(applies).cloned().collect()
 }

@@ -81,22 +81,24 @@ pub async fn dead_letters_and_passed_by_rows_can_be_repaired(upgrade: Upgrade) {
     let deployment = &upgrade.deployment;
     let config = &deployment.config;
     let unreadable = upgrade.ids(|event| event.id.ends_with("-unreadable"));
+    let undeletable = upgrade.ids(|event| event.id == UNDELETABLE);
+    let has_source_table = upgrade.has_events_in("log_event");
     let dead = upgrade.ids(|event| event.is_stuck && !unreadable.contains(&event.id));
 
     assert_eq!(run_json(&["dead", "list"], config, 0)["dead"].as_array().unwrap().len(), dead.len());
     let status = run_json(&["status"], config, 0);
     let outboxes = status["outbox"].as_array().unwrap().iter();
     let passed_by: u64 = outboxes.filter_map(|outbox| outbox["source"]["passed_by"].as_u64()).sum();
-    assert_eq!(passed_by, (unreadable.len() + [UNDELETABLE].len()) as u64, "{status:#}");
+    assert_eq!(passed_by, (unreadable.len() + undeletable.len()) as u64, "{status:#}");
     for id in &unreadable {
         run_command(&["trace", id], config).unwrapped().assert_stdout(3, &["an array instead of an object"]);
     }
     // `doctor` reports the stuck events, and finds no fault in the old tables or the old config.
-    let report = run_json(&["doctor"], config, 1);
+    let report = run_json(&["doctor"], config, i32::from(has_source_table));
     let errors = report["findings"].as_array().unwrap().iter().filter(|it| it["severity"] == "error");
     let mut codes: BTreeSet<_> = errors.map(|finding| finding["code"].as_str().unwrap()).collect();
     codes.remove("events-failing");
-    assert_eq!(codes, BTreeSet::from(["append-only-passed-by"]), "{report:#}");
+    assert_eq!(codes, BTreeSet::from_iter(has_source_table.then_some("append-only-passed-by")), "{report:#}");
 
     deployment.run("INSERT INTO account VALUES ('closed'); DELETE FROM log_reference").await;
     for Event { id, table, .. } in &upgrade.events {
@@ -109,7 +111,9 @@ pub async fn dead_letters_and_passed_by_rows_can_be_repaired(upgrade: Upgrade) {
     run_command(&["dead", "requeue", "--all", "--yes", "--force"], config).assert_success();
     let service = take_over(&upgrade).await;
     until_settled(&upgrade, |_| false).await;
-    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_passed_by", 0).await;
+    if has_source_table {
+        deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_passed_by", 0).await;
+    }
     drain(service).await;
 
     assert_eq!(upgrade.effects().await, upgrade.ids(|_| true));
@@ -158,8 +162,12 @@ async fn until_settled(upgrade: &Upgrade, may_stay: impl Fn(&Event) -> bool) {
     until_effects_include(upgrade, &upgrade.ids(|event| !may_stay(event))).await;
     let staying = upgrade.ids(may_stay).join("', '");
     let unsent = |outbox: &str| format!("{outbox} WHERE status IN ('NEW', 'SENDING')");
-    let mut pending = vec![format!("log_event WHERE id NOT IN ('{staying}')"), unsent("log_retry")];
-    if upgrade.events.iter().any(|event| event.table == "shop_event") {
+    let mut pending = Vec::new();
+    if upgrade.has_events_in("log_event") {
+        pending.push(format!("log_event WHERE id NOT IN ('{staying}')"));
+        pending.push(unsent("log_retry"));
+    }
+    if upgrade.has_events_in("shop_event") {
         pending.push(format!("shop_event WHERE status <> 'sent' AND id NOT IN ('{staying}')"));
         pending.push(unsent("shop_retry"));
     }

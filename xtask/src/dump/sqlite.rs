@@ -1,4 +1,4 @@
-//! Queries and dumps the file of the embedded queue, with the host's `sqlite3`.
+//! Queries and dumps a SQLite database or the embedded queue, with the host's `sqlite3`.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -8,12 +8,12 @@ use anyhow::Result;
 use super::{insert_statement, output};
 use crate::services::host;
 
-pub struct Queue {
+pub struct SqliteFile {
     client: PathBuf,
     file: PathBuf,
 }
 
-impl Queue {
+impl SqliteFile {
     pub fn new(file: PathBuf) -> Result<Self> {
         Ok(Self { client: host::program("sqlite3", &["sqlite3"])?, file })
     }
@@ -25,7 +25,7 @@ impl Queue {
         output(client.arg(&self.file).arg(sql))
     }
 
-    /// Unlike `.dump`, this writes message bodies as text. The scenario's bodies are JSON on one line.
+    /// Unlike `.dump`, this writes payloads and message bodies as text.
     pub fn dump(&self) -> Result<String> {
         let mut dump = String::new();
         for table in self
@@ -37,16 +37,22 @@ impl Queue {
             ))?;
             let columns = self.query(&format!("SELECT name FROM pragma_table_info('{table}')"))?;
             let columns: Vec<&str> = columns.lines().collect();
-            let literal = |column: &&str| {
-                format!(
-                    "iif(typeof({column}) = 'blob', 'CAST(' || quote(CAST({column} AS TEXT)) || ' AS BLOB)', quote({column}))"
-                )
-            };
-            let literals = columns.iter().map(literal).collect::<Vec<_>>().join(", ");
+            let literals = columns.iter().copied().map(literal).collect::<Vec<_>>().join(", ");
             dump +=
                 &insert_statement(table, &columns, &self.query(&format!("SELECT {literals} FROM {table}"))?);
             dump += "\n";
         }
         Ok(dump)
     }
+}
+
+/// Returns an expression that writes the column's value as SQL, on one line.
+fn literal(column: &str) -> String {
+    let column = format!("\"{column}\"");
+    let text = format!("CAST({column} AS TEXT)");
+    format!(
+        "CASE WHEN typeof({column}) = 'blob' AND length({text}) = length({column}) AND {text} NOT GLOB '*[^ -~]*'
+             THEN 'CAST(' || quote({text}) || ' AS BLOB)'
+             ELSE replace(quote({column}), char(10), ''' || char(10) || ''') END"
+    )
 }
