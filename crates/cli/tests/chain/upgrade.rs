@@ -3,15 +3,18 @@
 //! From format 3 on, `cargo xtask dump` writes a folder for each format. [`dump`] loads it, and [`in_flight`] has the
 //! tests. From format 5 on, it has a subfolder for each of the relay's other [`modes`]. Formats 1 and 2 have other events,
 //! and tests of their own. [`since6`], [`since7`] and [`since8`] test the states that those formats have added.
+//! From format 9 on, there are also subfolders for the [`records`] that are no events, and for a [`worker`]'s tables.
 
 mod dump;
 mod format1;
 mod format2;
 mod in_flight;
 mod modes;
+mod records;
 mod since6;
 mod since7;
 mod since8;
+mod worker;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -19,42 +22,89 @@ use std::path::Path;
 use crate::harness::Database;
 use dump::Upgrade;
 
-/// Declares the tests of each format and of its further modes.
+/// Declares the tests of each format, for `scenario.toml` and for the further scenarios in brackets.
 macro_rules! formats {
-    ($($module:ident = $format:literal [$($mode:ident),*]),*) => {
-        const DUMPS: &[(i64, Option<&str>)] = &[$(($format, None), $(($format, Some(stringify!($mode))),)*)*];
+    ($($module:ident = $format:literal [$($scenario:ident),*]),*) => {
+        const DUMPS: &[(i64, Option<&str>)] = &[$(($format, None), $(($format, Some(stringify!($scenario))),)*)*];
         $(mod $module {
-            on_servers!($format, None, in_flight:
+            on_databases!($format, None, in_flight:
                 the_leases_of_the_old_relay_last_until_they_expire
                 each_event_in_flight_has_one_effect
                 dead_letters_and_passed_by_rows_can_be_repaired
             );
-            $(mod $mode {
-                on_servers!($format, Some(stringify!($mode)), modes:
-                    nothing_is_published_while_the_old_relay_has_its_leases
-                    each_event_has_one_effect_in_the_order_of_its_aggregate
-                );
+            $(mod $scenario {
+                scenario!($scenario, $format);
             })*
         })*
     };
 }
 
-macro_rules! on_servers {
-    ($($tests:tt)*) => {
-        on_server!(on_postgres, "needs PostgreSQL", Postgres, $($tests)*);
-        on_server!(on_mysql, "needs MySQL", MySql, $($tests)*);
+/// SQLite has no partition leases, no exclusive mode and no count of deletes, and the worker's scenario needs a server.
+macro_rules! scenario {
+    (ordered, $format:literal) => {
+        on_servers!($format, Some("ordered"), modes:
+            nothing_is_published_while_the_old_relay_has_its_leases
+            each_event_has_one_effect_in_the_order_of_its_aggregate
+        );
+        on_sqlite_file!($format, Some("ordered"), modes: each_event_has_one_effect_in_the_order_of_its_aggregate);
+    };
+    (exclusive, $format:literal) => {
+        on_servers!($format, Some("exclusive"), modes:
+            nothing_is_published_while_the_old_relay_has_its_leases
+            each_event_has_one_effect_in_the_order_of_its_aggregate
+        );
+    };
+    (records, $format:literal) => {
+        on_databases!($format, Some("records"), records:
+            the_verification_keeps_its_loss_and_its_waiting_event
+            a_discrepancy_stays_reported_and_keeps_its_date
+            the_problem_of_the_old_relay_is_shown
+            a_retried_request_gets_its_stored_response
+            transaction_markers_keep_their_results_and_their_message
+        );
+        mod append_only {
+            on_servers!($format, Some("records"), records: the_deletes_of_another_program_stay_reported);
+        }
+    };
+    (worker, $format:literal) => {
+        on_servers!($format, Some("worker"), worker:
+            each_unfinished_event_is_pushed_once
+            a_replayed_push_has_the_id_in_its_marker
+            the_outbox_stays_reserved_for_its_inbox
+        );
     };
 }
 
-macro_rules! on_server {
-    ($module:ident, $needs:literal, $database:ident, $format:literal, $mode:expr, $tests:ident: $($name:ident)*) => {
+macro_rules! on_databases {
+    ($($tests:tt)*) => {
+        on_servers!($($tests)*);
+        on_sqlite_file!($($tests)*);
+    };
+}
+
+macro_rules! on_servers {
+    ($($tests:tt)*) => {
+        on_database!(on_postgres, Postgres, ignore = "needs PostgreSQL", $($tests)*);
+        on_database!(on_mysql, MySql, ignore = "needs MySQL", $($tests)*);
+    };
+}
+
+macro_rules! on_sqlite_file {
+    ($($tests:tt)*) => {
+        on_database!(on_sqlite, Sqlite, cfg(test), $($tests)*);
+    };
+}
+
+/// `$attribute` names the server that the tests need. Without a server, it is one that has no effect.
+macro_rules! on_database {
+    ($module:ident, $database:ident, $attribute:meta, $format:literal, $scenario:expr, $tests:ident: $($name:ident)*) => {
         mod $module {
             use crate::upgrade::{Database, Upgrade, $tests};
 
             $(#[tokio::test(flavor = "multi_thread")]
-            #[ignore = $needs]
+            #[$attribute]
             async fn $name() {
-                $tests::$name(Upgrade::from_dump($format, $mode, Database::$database).await).await;
+                $tests::$name(Upgrade::from_dump($format, $scenario, Database::$database).await).await;
             })*
         }
     };
@@ -74,7 +124,7 @@ macro_rules! since6 {
             }
 
             mod ordered {
-                on_servers!($format, Some("ordered"), since6:
+                on_databases!($format, Some("ordered"), since6:
                     a_postponed_event_resumes_when_the_delayed_event_is_deleted
                 );
             }
@@ -91,8 +141,20 @@ macro_rules! since7 {
             }
 
             mod ordered {
-                on_servers!($format, Some("ordered"), since7: pushes_with_the_waiting_mark_are_woken_before_they_are_due);
+                on_databases!($format, Some("ordered"), since7: pushes_with_the_waiting_mark_are_woken_before_they_are_due);
             }
+        }
+    };
+}
+
+/// Declares the tests of [`since8`] for a format.
+macro_rules! since8 {
+    ($module:ident = $format:literal) => {
+        mod $module {
+            on_databases!($format, Some("ordered"), since8:
+                rows_that_wait_for_a_route_are_woken_before_they_are_due
+                a_replay_notices_that_an_outbox_was_renamed_after_the_upgrade
+            );
         }
     };
 }
@@ -103,22 +165,21 @@ formats!(
     format5 = 5 [ordered, exclusive],
     format6 = 6 [ordered, exclusive],
     format7 = 7 [ordered, exclusive],
-    format8 = 8 [ordered, exclusive]
+    format8 = 8 [ordered, exclusive],
+    format9 = 9 [ordered, exclusive, records, worker]
 );
 
 since6!(format6_since6 = 6);
 since6!(format7_since6 = 7);
 since6!(format8_since6 = 8);
+since6!(format9_since6 = 9);
 
 since7!(format7_since7 = 7);
 since7!(format8_since7 = 8);
+since7!(format9_since7 = 9);
 
-mod format8_since8 {
-    on_servers!(8, Some("ordered"), since8:
-        rows_that_wait_for_a_route_are_woken_before_they_are_due
-        a_replay_notices_that_an_outbox_was_renamed_after_the_upgrade
-    );
-}
+since8!(format8_since8 = 8);
+since8!(format9_since8 = 9);
 
 #[test]
 fn every_dump_is_tested() {
@@ -127,8 +188,8 @@ fn every_dump_is_tested() {
         entries.filter(|entry| entry.join("consign.toml").exists()).collect::<BTreeSet<_>>()
     };
     let formats = dumps_in(Path::new(dump::FOLDER));
-    let modes: BTreeSet<_> = formats.iter().flat_map(|format| dumps_in(format)).collect();
+    let scenarios: BTreeSet<_> = formats.iter().flat_map(|format| dumps_in(format)).collect();
 
-    let tested: BTreeSet<_> = DUMPS.iter().map(|(format, mode)| dump::folder(*format, *mode)).collect();
-    assert_eq!(&formats | &modes, tested, "list each dump in `formats!`");
+    let tested: BTreeSet<_> = DUMPS.iter().map(|(format, name)| dump::folder(*format, *name)).collect();
+    assert_eq!(&formats | &scenarios, tested, "list each dump in `formats!`");
 }

@@ -25,13 +25,13 @@ const TO_QUEUE: &str = "[destination.main]\ntype = 'embedded'\npath = 'queue.db'
                         queue = [{ name = 'all', bindings = ['*'] }]\n[[route]]\nevent_type = '*'\ndestination = 'main'\n";
 
 /// A worker's child process, with a pipe as its standard input.
-struct Worker {
+pub struct Worker {
     process: std::process::Child,
     log: PathBuf,
 }
 
 impl Worker {
-    fn start(config: &Path, flags: &[&str]) -> Self {
+    pub fn start(config: &Path, flags: &[&str]) -> Self {
         let log = config.with_file_name(format!("worker-{}.log", random_name()));
         let file = File::create(&log).unwrap();
         let mut command = isolated(env!("CARGO_BIN_EXE_consign"));
@@ -67,14 +67,14 @@ impl Worker {
         is_admitted == Some(true)
     }
 
-    async fn assert_exit(&mut self, code: i32, parts: &[&str]) {
+    pub async fn assert_exit(&mut self, code: i32, parts: &[&str]) {
         let status = poll(WAIT_LIMIT, QUICKLY, async || self.process.try_wait().unwrap()).await;
         assert_eq!(status.and_then(|status| status.code()), Some(code), "{}", self.log());
         assert_contains(&self.log(), parts);
     }
 
     /// Asserts that the worker starts, and that it drains on request. Returns its log.
-    async fn run_briefly(mut self) -> String {
+    pub async fn run_briefly(mut self) -> String {
         assert!(self.is_admitted().await, "{}", self.log());
         self.request_drain();
         self.assert_exit(0, &["relay drained"]).await;

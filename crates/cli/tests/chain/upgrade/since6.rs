@@ -64,10 +64,11 @@ pub async fn a_replay_keeps_its_due_time_and_finds_the_marker_of_the_former_name
 pub async fn a_postponed_event_resumes_when_the_delayed_event_is_deleted(upgrade: Upgrade) {
     let deployment = &upgrade.deployment;
     // A starting relay wakes even an unmarked event, if it is postponed by less than two hours.
-    let postpone = "UPDATE eu_event
-        SET available_at = available_at + INTERVAL '1' DAY, locked_until = locked_until + INTERVAL '1' DAY
-        WHERE event_id = 'f2-postponed'";
-    deployment.run(postpone).await;
+    let [due, mark] = ["available_at", "locked_until"].map(|time| upgrade.add_seconds(time, 24 * 3600));
+    let postpone = format!(
+        "UPDATE eu_event SET available_at = {due}, locked_until = {mark} WHERE event_id = 'f2-postponed'"
+    );
+    deployment.run(&postpone).await;
     deployment.run("DELETE FROM eu_event WHERE event_id = 'f1-delayed'").await;
 
     let service = take_over(&upgrade).await;

@@ -14,9 +14,8 @@ pub async fn pushes_with_the_waiting_mark_are_woken_before_they_are_due(upgrade:
 
     // A long outage postpones a row this far, which is longer than the test waits.
     upgrade.let_time_pass(PAST_ALL_LEASES).await;
-    deployment
-        .run(&format!("UPDATE {table} SET available_at = {{now}} + INTERVAL '5' MINUTE WHERE {MARKED}"))
-        .await;
+    let due = upgrade.add_seconds(deployment.now(), 300);
+    deployment.run(&format!("UPDATE {table} SET available_at = {due} WHERE {MARKED}")).await;
 
     let service = Child::start("run", &deployment.config, &[]);
     until_effects_include(&upgrade, &marked).await;

@@ -14,9 +14,8 @@ pub async fn rows_that_wait_for_a_route_are_woken_before_they_are_due(upgrade: U
 
     // A long outage postpones a row this far, which is longer than the test waits.
     upgrade.let_time_pass(PAST_ALL_LEASES).await;
-    deployment
-        .run(&format!("UPDATE us_event SET available_at = {{now}} + INTERVAL '5' MINUTE WHERE {MARKED}"))
-        .await;
+    let due = upgrade.add_seconds(deployment.now(), 300);
+    deployment.run(&format!("UPDATE us_event SET available_at = {due} WHERE {MARKED}")).await;
 
     let relay = Child::start("relay", &deployment.config, &[]);
     let sent = "SELECT COUNT(*) FROM us_event WHERE event_type = 'Noted' AND status = 'SENT'";

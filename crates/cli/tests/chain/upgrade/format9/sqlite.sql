@@ -1,0 +1,502 @@
+-- Written by `cargo xtask dump` with release f1d643ce. Do not edit.
+-- Unix time: 1799131461
+
+CREATE TABLE account (id VARCHAR(40) PRIMARY KEY);
+INSERT INTO account (id) VALUES
+    ('open');
+
+CREATE TABLE effect (name VARCHAR(40) NOT NULL);
+INSERT INTO effect (name) VALUES
+    ('sent');
+
+CREATE TABLE handled_request (name VARCHAR(40) NOT NULL, idempotency_key VARCHAR(80) NOT NULL);
+INSERT INTO handled_request (name, idempotency_key) VALUES
+    ('push-sent', 'b47bb659-e17f-882a-b4f2-5b7bfa6ae929'),
+    ('push-hangs', '7fae68d3-ab4e-8684-a8ef-183c77ad87e2'),
+    ('call-hangs', '237a6ec9-2398-8a65-bb9f-796591905166'),
+    ('shop-hangs', '3509da9b-50c9-83b7-87f6-45f32c26a4bc'),
+    ('log-6-hangs', '66bcee2d-144b-8404-bde0-88a83724ff2f'),
+    ('log-5-hangs', '40403543-2436-8e28-9297-064ebf7dcfe0'),
+    ('log-7-hangs', '2b8e888e-f7d8-86d9-82ed-0154296df37b'),
+    ('log-8-hangs', 'e88f90c9-c7db-84a8-94d2-f5f09192ed7c');
+
+CREATE TABLE log_event (id VARCHAR(40) PRIMARY KEY, aggregatetype VARCHAR(40) NOT NULL, aggregateid VARCHAR(40),
+    type VARCHAR(40) NOT NULL, payload TEXT, headers TEXT, occurred_at TEXT NOT NULL);
+INSERT INTO log_event (id, aggregatetype, aggregateid, type, payload, headers, occurred_at) VALUES
+    ('log-unreadable', 'order', 'log-unreadable', 'Paid', '{"name": "log-unreadable", "account": "open", "amount": 10}', '[1]', '2020-03-01 08:00:00.5'),
+    ('log-undeletable', 'order', 'log-undeletable', 'Paid', '{"name": "log-undeletable", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5'),
+    ('log-5-hangs', 'order', 'log-5-hangs', 'Shipped', '{"name": "log-5-hangs", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5'),
+    ('log-6-hangs', 'order', 'log-6-hangs', 'Shipped', '{"name": "log-6-hangs", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5'),
+    ('log-7-hangs', 'order', 'log-7-hangs', 'Shipped', '{"name": "log-7-hangs", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5'),
+    ('log-8-hangs', 'order', 'log-8-hangs', 'Shipped', '{"name": "log-8-hangs", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5'),
+    ('log-9-hangs', 'order', 'log-9-hangs', 'Shipped', '{"name": "log-9-hangs", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5'),
+    ('log-waiting', 'order', 'log-waiting', 'Paid', '{"name": "log-waiting", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5');
+
+CREATE TABLE log_reference (event_id VARCHAR(40) PRIMARY KEY, FOREIGN KEY (event_id) REFERENCES log_event (id));
+INSERT INTO log_reference (event_id) VALUES
+    ('log-undeletable');
+
+CREATE TABLE shop_event (id VARCHAR(40) PRIMARY KEY, aggregate_id VARCHAR(40), type VARCHAR(40) NOT NULL, payload TEXT,
+    headers TEXT, occurred_at TEXT NOT NULL, status VARCHAR(16) NOT NULL DEFAULT 'pending', sent_at TEXT NULL,
+    attempts INT NOT NULL DEFAULT 0, last_error TEXT);
+CREATE INDEX shop_event_status ON shop_event (status, id);
+INSERT INTO shop_event (id, aggregate_id, type, payload, headers, occurred_at, status, sent_at, attempts, last_error) VALUES
+    ('shop-sent', 'shop-sent', 'Paid', '{"name": "shop-sent", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5', 'sent', '2027-01-05 06:44:19.506000', 0, NULL),
+    ('shop-rejected', 'shop-rejected', 'Shipped', '{"name": "shop-rejected", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5', 'failed', NULL, 1, 'the provider answered 402'),
+    ('shop-fails', 'shop-fails', 'Shipped', '{"name": "shop-fails", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5', 'pending', NULL, 0, NULL),
+    ('shop-unreadable', 'shop-unreadable', 'Paid', '{"name": "shop-unreadable", "account": "open", "amount": 10}', '[1]', '2020-03-01 08:00:00.5', 'pending', NULL, 0, NULL),
+    ('shop-hangs', 'shop-hangs', 'Shipped', '{"name": "shop-hangs", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5', 'pending', NULL, 0, NULL),
+    ('shop-waiting', 'shop-waiting', 'Paid', '{"name": "shop-waiting", "account": "open", "amount": 10}', '{"tenant": "7"}', '2020-03-01 08:00:00.5', 'pending', NULL, 0, NULL);
+
+CREATE TABLE "outbox_event" (
+    "sequence" INTEGER PRIMARY KEY AUTOINCREMENT,
+    "event_id" VARCHAR(64) NOT NULL, 
+    "aggregate_type" VARCHAR(64) NULL, 
+    "aggregate_id" VARCHAR(128) NULL, 
+    "aggregate_version" BIGINT NULL,
+    "event_type" VARCHAR(64) NOT NULL, 
+    "business_key" VARCHAR(128) NULL,
+    "payload" BLOB NULL,
+    "headers" TEXT NULL,
+    "destination" VARCHAR(64) NULL,
+    "route_key" VARCHAR(255) NULL,
+    "status" VARCHAR(16) NOT NULL DEFAULT 'NEW', 
+    "attempts" INT NOT NULL DEFAULT 0,
+    "available_at" TEXT NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f000', 'now')),
+    "lease_token" VARCHAR(64) NULL,
+    "locked_until" TEXT NULL,
+    "last_outcome" VARCHAR(16) NULL,
+    "last_error" VARCHAR(1024) NULL,
+    "created_at" TEXT NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f000', 'now')),
+    "sent_at" TEXT NULL,
+    consign_delay BIGINT NULL,
+    UNIQUE ("event_id")
+);
+CREATE INDEX "idx_pending" ON "outbox_event" ("status", "available_at", "event_id");
+INSERT INTO outbox_event (sequence, event_id, aggregate_type, aggregate_id, aggregate_version, event_type, business_key, payload, headers, destination, route_key, status, attempts, available_at, lease_token, locked_until, last_outcome, last_error, created_at, sent_at, consign_delay) VALUES
+    (1, 'dead-delivery', NULL, 'dead-delivery', NULL, 'Paid', NULL, '{"name": "dead-delivery", "account": "closed", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'SENT', 1, '2027-01-05 06:44:16.084000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:16.084000', '2027-01-05 06:44:16.309000', NULL),
+    (2, 'sent', NULL, 'sent', NULL, 'Paid', NULL, '{"name": "sent", "account": "open", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'SENT', 1, '2027-01-05 06:44:16.431000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:16.431000', '2027-01-05 06:44:16.559000', NULL),
+    (3, 'conflict', NULL, NULL, NULL, 'Paid', NULL, '{"name": "sent", "account": "open", "amount": 99}', NULL, NULL, NULL, 'SENT', 1, '2027-01-05 06:44:16.715000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:16.715000', '2027-01-05 06:44:16.811000', NULL),
+    (4, 'parked', NULL, 'parked', NULL, 'Paid', NULL, '{"name": "parked", "account": "late", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'SENT', 1, '2027-01-05 06:44:16.938000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:16.938000', '2027-01-05 06:44:17.062000', NULL),
+    (5, 'dead', NULL, 'dead', NULL, 'Paid', NULL, '{"name": "dead", "account": "open", "amount": 10}', '[1]', NULL, NULL, 'DEAD', 1, '2027-01-05 06:44:17.052000', NULL, NULL, 'dead', 'headers: an array instead of an object', '2027-01-05 06:44:17.052000', NULL, NULL),
+    (6, 'push-sent', NULL, 'push-sent', NULL, 'Billed', NULL, '{"name": "push-sent", "account": "open", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'SENT', 1, '2027-01-05 06:44:17.170000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:17.170000', '2027-01-05 06:44:17.329000', NULL),
+    (7, 'b47bb659-e17f-882a-b4f2-5b7bfa6ae929', 'billing', 'push-sent', NULL, 'Billed', 'push-sent', '{"name": "push-sent", "account": "open", "amount": 10}', '{"consign-outbox":"main","tenant":"7","consign-pushed-by":"billing"}', 'billing', 'consign-push.billing', 'SENT', 1, '2027-01-05 06:44:17.367000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:17.367000', '2027-01-05 06:44:17.577000', NULL),
+    (8, 'push-rejected', NULL, 'push-rejected', NULL, 'Billed', NULL, '{"name": "push-rejected", "account": "open", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'SENT', 1, '2027-01-05 06:44:17.635000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:17.635000', '2027-01-05 06:44:17.829000', NULL),
+    (9, '35cc30a3-7c0b-8220-aedc-a3282483a33e', 'billing', 'push-rejected', NULL, 'Billed', 'push-rejected', '{"name": "push-rejected", "account": "open", "amount": 10}', '{"consign-outbox":"main","tenant":"7","consign-pushed-by":"billing"}', 'billing', 'consign-push.billing', 'DEAD', 2, '2027-01-05 06:44:17.950000', NULL, NULL, 'dead', 'the handler failed with status 422', '2027-01-05 06:44:17.950000', NULL, 0),
+    (10, 'push-fails', NULL, 'push-fails', NULL, 'Billed', NULL, '{"name": "push-fails", "account": "open", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'SENT', 1, '2027-01-05 06:44:18.306000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:18.306000', '2027-01-05 06:44:18.485000', NULL),
+    (11, '6aa37987-c23c-8458-8b66-720cdceb2ff0', 'billing', 'push-fails', NULL, 'Billed', 'push-fails', '{"name": "push-fails", "account": "open", "amount": 10}', '{"consign-outbox":"main","tenant":"7","consign-pushed-by":"billing"}', 'billing', 'consign-push.billing', 'NEW', 0, '2027-01-05 07:44:18.689000', NULL, NULL, 'released', 'the handler failed with status 500', '2027-01-05 06:44:18.521000', NULL, 0),
+    (12, 'push-hangs', NULL, 'push-hangs', NULL, 'Billed', NULL, '{"name": "push-hangs", "account": "open", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'SENT', 1, '2027-01-05 06:44:18.650000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:18.650000', '2027-01-05 06:44:18.841000', NULL),
+    (13, '7fae68d3-ab4e-8684-a8ef-183c77ad87e2', 'billing', 'push-hangs', NULL, 'Billed', 'push-hangs', '{"name": "push-hangs", "account": "open", "amount": 10}', '{"consign-outbox":"main","tenant":"7","consign-pushed-by":"billing"}', 'billing', 'consign-push.billing', 'SENDING', 1, '2027-01-05 06:44:18.690000', 'dbf46b83712e35d3dd4ebe6b15bc2bd0', '2027-01-05 07:44:18.695000', NULL, NULL, '2027-01-05 06:44:18.690000', NULL, NULL),
+    (14, 'queued', NULL, 'queued', NULL, 'Paid', NULL, '{"name": "queued", "account": "open", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'SENT', 1, '2027-01-05 06:44:18.827000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:18.827000', '2027-01-05 06:44:18.956000', NULL),
+    (15, 'push-new', NULL, 'push-new', NULL, 'Billed', NULL, '{"name": "push-new", "account": "open", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'SENT', 1, '2027-01-05 06:44:18.947000', NULL, NULL, 'confirmed', NULL, '2027-01-05 06:44:18.947000', '2027-01-05 06:44:19.207000', NULL),
+    (16, 'call-hangs', NULL, 'call-hangs', NULL, 'Shipped', NULL, '{"name": "call-hangs", "account": "open", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'SENDING', 1, '2027-01-05 06:44:19.274000', 'c93893e7ff840028f8b16ddfe91b167c', '2027-01-05 07:44:19.309000', NULL, NULL, '2027-01-05 06:44:19.274000', NULL, NULL),
+    (17, 'new', NULL, 'new', NULL, 'Paid', NULL, '{"name": "new", "account": "open", "amount": 10}', '{"tenant": "7"}', NULL, NULL, 'NEW', 0, '2027-01-05 06:44:20.827000', NULL, NULL, NULL, NULL, '2027-01-05 06:44:20.827000', NULL, NULL),
+    (18, '267ecbb1-0a28-8e8f-aed3-9e53a4372502', 'billing', 'push-new', NULL, 'Billed', 'push-new', '{"name": "push-new", "account": "open", "amount": 10}', '{"consign-outbox":"main","tenant":"7","consign-pushed-by":"billing"}', 'billing', 'consign-push.billing', 'NEW', 0, '2027-01-05 06:44:21.020000', NULL, NULL, NULL, NULL, '2027-01-05 06:44:21.020000', NULL, NULL);
+
+CREATE TABLE "consign_attempt" (
+    "attempt_id" INTEGER PRIMARY KEY AUTOINCREMENT,
+    "event_id" VARCHAR(255) NOT NULL,
+    "lease_token" VARCHAR(64) NOT NULL,
+    "relay" VARCHAR(128) NOT NULL,
+    "started_at" TEXT NULL,
+    "recorded_at" TEXT NOT NULL,
+    "outcome" VARCHAR(16) NOT NULL,
+    "detail" VARCHAR(1024) NULL
+);
+CREATE INDEX "consign_attempt_event" ON "consign_attempt" ("event_id");
+CREATE INDEX "consign_attempt_outcome" ON "consign_attempt" ("outcome", "recorded_at");
+INSERT INTO consign_attempt (attempt_id, event_id, lease_token, relay, started_at, recorded_at, outcome, detail) VALUES
+    (1, 'dead-delivery', 'bc8775c0bafc758054afc6b5ef3ae1f1', 'relay', '2027-01-05 06:44:16.277000', '2027-01-05 06:44:16.309000', 'confirmed', NULL),
+    (2, 'sent', '395c11f7ee2cc081b913e20ad044a0de', 'relay', '2027-01-05 06:44:16.442000', '2027-01-05 06:44:16.559000', 'confirmed', NULL),
+    (3, 'conflict', 'a2222f5f4ae1c9bd354044d0cab452dc', 'relay', '2027-01-05 06:44:16.801000', '2027-01-05 06:44:16.811000', 'confirmed', NULL),
+    (4, 'parked', '8749c23193db0ce8221cb3c0066b1e13', 'relay', '2027-01-05 06:44:16.983000', '2027-01-05 06:44:17.062000', 'confirmed', NULL),
+    (5, 'dead', '86293d4bddd707029fef5f305517dc22', 'relay', '2027-01-05 06:44:17.072000', '2027-01-05 06:44:17.074000', 'dead', 'headers: an array instead of an object'),
+    (6, 'push-sent', '571128c9670051853221da656957b190', 'relay', '2027-01-05 06:44:17.245000', '2027-01-05 06:44:17.329000', 'confirmed', NULL),
+    (7, 'b47bb659-e17f-882a-b4f2-5b7bfa6ae929', '9d1e7655822097e10a21795d4fae9fc0', 'relay', '2027-01-05 06:44:17.426000', '2027-01-05 06:44:17.576000', 'confirmed', NULL),
+    (8, 'push-rejected', '85d567e5150253c8fb9111755854793b', 'relay', '2027-01-05 06:44:17.677000', '2027-01-05 06:44:17.829000', 'confirmed', NULL),
+    (9, '35cc30a3-7c0b-8220-aedc-a3282483a33e', '71063ab54950c832085d1b74282cae63', 'relay', '2027-01-05 06:44:18.038000', '2027-01-05 06:44:18.086000', 'retry', 'the handler failed with status 422'),
+    (10, '35cc30a3-7c0b-8220-aedc-a3282483a33e', 'b9760ada5af36b32b4b77f0cd7e23991', 'relay', '2027-01-05 06:44:18.218000', '2027-01-05 06:44:18.234000', 'dead', 'the handler failed with status 422'),
+    (11, 'push-fails', 'b71df58a626df16831bdd6ed17cb93d4', 'relay', '2027-01-05 06:44:18.397000', '2027-01-05 06:44:18.485000', 'confirmed', NULL),
+    (12, '6aa37987-c23c-8458-8b66-720cdceb2ff0', '7f8603e1477fe73e8343c85465c4d0ed', 'relay', '2027-01-05 06:44:18.579000', '2027-01-05 06:44:18.589000', 'released', 'the handler failed with status 500'),
+    (13, 'push-hangs', 'a55946b9aacf49c60b5c13c25768949e', 'relay', '2027-01-05 06:44:18.666000', '2027-01-05 06:44:18.841000', 'confirmed', NULL),
+    (14, 'queued', '74a1a814e9d4b289cd6c895a1cede55b', 'relay', '2027-01-05 06:44:18.870000', '2027-01-05 06:44:18.956000', 'confirmed', NULL),
+    (15, 'push-new', '786c9472966bb873e349f0eb512f8907', 'relay', '2027-01-05 06:44:18.953000', '2027-01-05 06:44:19.207000', 'confirmed', NULL),
+    (16, 'shop-rejected', '174e5d23411e567d3c2a3a713069d2ed', 'relay', '2027-01-05 06:44:19.591000', '2027-01-05 06:44:19.595000', 'dead', 'the provider answered 402'),
+    (17, 'shop-fails', 'c7a3bd31a45cb4f7f35c3b62dd0eb2b7', 'relay', '2027-01-05 06:44:19.767000', '2027-01-05 06:44:19.770000', 'released', 'unknown: the provider answered 500'),
+    (18, 'log-rejected', '85e98f8c74f5d96b4fe0566ebf22a5e3', 'relay', '2027-01-05 06:44:20.184000', '2027-01-05 06:44:20.190000', 'dead', 'the provider answered 402'),
+    (19, 'log-fails', '566e4775f1bb94ee6dbf67ca8151bd7a', 'relay', '2027-01-05 06:44:20.359000', '2027-01-05 06:44:20.362000', 'released', 'unknown: the provider answered 500');
+
+CREATE TABLE "consign_audit" (
+    "id" INTEGER PRIMARY KEY AUTOINCREMENT,
+    "at" TEXT NOT NULL,
+    "actor" VARCHAR(128) NOT NULL,
+    "action" VARCHAR(64) NOT NULL,
+    "subject" VARCHAR(255) NOT NULL,
+    "detail" VARCHAR(1024) NULL
+);
+INSERT INTO consign_audit (id, at, actor, action, subject, detail) VALUES
+    (1, '2027-01-05 06:44:16.043000', 'operator', 'adopt_publish', 'log_event', NULL),
+    (2, '2027-01-05 06:44:20.926000', 'operator', 'pause', 'consumer points', NULL);
+
+CREATE TABLE "consign_trouble" (
+    "owner" VARCHAR(160) NOT NULL,
+    "scope" VARCHAR(512) NOT NULL,
+    "began_at" TEXT NOT NULL,
+    "paused_until" TEXT NULL,
+    "reason" TEXT NOT NULL,
+    "failed_at" TEXT NOT NULL,
+    "succeeded_at" TEXT NULL,
+    PRIMARY KEY ("owner", "scope")
+);
+
+CREATE TABLE "consign_pause" (
+    "subject" VARCHAR(255) NOT NULL,
+    "paused_at" TEXT NOT NULL,
+    "actor" VARCHAR(128) NOT NULL,
+    "note" VARCHAR(1024) NULL,
+    PRIMARY KEY ("subject")
+);
+INSERT INTO consign_pause (subject, paused_at, actor, note) VALUES
+    ('consumer points', '2027-01-05 06:44:20.926000', 'operator', NULL);
+
+CREATE TABLE "consign_effect_doubt" (
+    "event_id" VARCHAR(255) NOT NULL,
+    "outbox" VARCHAR(160) NOT NULL,
+    "destination" VARCHAR(64) NOT NULL,
+    "effect_key" VARCHAR(36) NULL,
+    "token" VARCHAR(32) NULL,
+    "doubtful_since" TEXT NULL,
+    "quiet_since" TEXT NULL,
+    "outcome" VARCHAR(16) NULL,
+    "learnt_by" VARCHAR(8) NULL,
+    "status" SMALLINT NULL,
+    "reference" VARCHAR(255) NULL,
+    "request_id" VARCHAR(255) NULL,
+    "body" BLOB NULL,
+    "body_cut" BOOLEAN NOT NULL DEFAULT FALSE,
+    "follow_up" VARCHAR(255) NULL,
+    "second_reference" VARCHAR(255) NULL,
+    "digest" VARCHAR(64) NULL,
+    PRIMARY KEY ("event_id", "outbox")
+);
+CREATE UNIQUE INDEX "consign_effect_doubt_id" ON "consign_effect_doubt" ("event_id");
+INSERT INTO consign_effect_doubt (event_id, outbox, destination, effect_key, token, doubtful_since, quiet_since, outcome, learnt_by, status, reference, request_id, body, body_cut, follow_up, second_reference, digest) VALUES
+    ('6aa37987-c23c-8458-8b66-720cdceb2ff0', 'outbox_event', 'billing', NULL, '04b3a1aceaeea8461eebfc7a979f393f', '2027-01-05 06:44:18.583000', '2027-01-05 06:44:18.586000', NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL, NULL, 'd435c6b494ac05738504e2ac08a2e9ad83ce0b6636e3c2c231ac1fe1f8281463'),
+    ('call-hangs', 'outbox_event', 'carrier', NULL, '6394df6d72e57d1774012f82fa3a45aa', '2027-01-05 06:44:19.315000', '2027-01-05 06:54:19.315000', NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL, NULL, '7fe74b1709698d95d8fee5e200351ca4b0431c791ecbfe62ac696d131d640851'),
+    ('shop-fails', 'shop_retry', 'carrier', NULL, 'aa1b3f04b037d91c007f423de36539ca', '2027-01-05 06:44:19.753000', '2027-01-05 06:44:19.761000', NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL, NULL, '40f58dc18675c9b9a6b4c26f63a718a3a8e075e48be14b476f77dc8c83dce8c8'),
+    ('shop-hangs', 'shop_retry', 'carrier', NULL, '3880e2cc69eede0badbf88771cb293bf', '2027-01-05 06:44:19.934000', '2027-01-05 06:54:19.934000', NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL, NULL, '15ccc4222e01a2b89dae91e88a2dd4ae20dc37d4c2088a834a4270ba1244d991'),
+    ('log-fails', 'log_retry', 'carrier', NULL, '46fdff5620502a2e9e95fca8b2829310', '2027-01-05 06:44:20.344000', '2027-01-05 06:44:20.353000', NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL, NULL, '73b8520ec6ec3c91a912374972d45a1970e0934004a2c3efb4e2297df02497cb'),
+    ('log-6-hangs', 'log_retry', 'carrier', NULL, '3bbf497910d0a4788048e50206ee91ad', '2027-01-05 06:44:20.676000', '2027-01-05 06:54:20.676000', NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL, NULL, '22deca1f82a0e775598dd2df9979044aa9b6704d8ec0d947717c52836c4b6652'),
+    ('log-5-hangs', 'log_retry', 'carrier', NULL, '1d18ff00fd990957ff9a9b4edb91643b', '2027-01-05 06:44:20.678000', '2027-01-05 06:54:20.678000', NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL, NULL, '06ce4b02e53c8591f9b79797bc697d4fbe170eb1e96b4a4695e8a265640f3423'),
+    ('log-7-hangs', 'log_retry', 'carrier', NULL, '6c950da047d19cf5ceb26c8558583784', '2027-01-05 06:44:20.678000', '2027-01-05 06:54:20.678000', NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL, NULL, '39ec6e3aed32d957cd65c059c06434e11148d8146f3395e6a9ef7b6718efe24f'),
+    ('log-8-hangs', 'log_retry', 'carrier', NULL, 'c457967b50bedf1e0a12265efa00a895', '2027-01-05 06:44:20.678000', '2027-01-05 06:54:20.678000', NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL, NULL, '8173f5fc2f7316263f457c233c1e9c0ea4bf61d2587364b3227505b256d3736b');
+
+CREATE TABLE "consign_effect_result" (
+    "event_id" VARCHAR(255) NOT NULL,
+    "outbox" VARCHAR(160) NOT NULL,
+    "destination" VARCHAR(64) NOT NULL,
+    "effect_key" VARCHAR(36) NOT NULL,
+    "outcome" VARCHAR(16) NOT NULL,
+    "learnt_by" VARCHAR(8) NOT NULL,
+    "status" SMALLINT NULL,
+    "reference" VARCHAR(255) NULL,
+    "request_id" VARCHAR(255) NULL,
+    "body" BLOB NULL,
+    "body_cut" BOOLEAN NOT NULL DEFAULT FALSE,
+    "follow_up" VARCHAR(255) NULL,
+    "second_reference" VARCHAR(255) NULL,
+    "doubled" BOOLEAN NOT NULL DEFAULT FALSE,
+    "first_left_at" TEXT NULL,
+    "answered_at" TEXT NOT NULL,
+    "digest" VARCHAR(64) NULL,
+    PRIMARY KEY ("event_id", "outbox")
+);
+CREATE INDEX "consign_effect_result_outbox" ON "consign_effect_result" ("outbox", "doubled", "answered_at");
+INSERT INTO consign_effect_result (event_id, outbox, destination, effect_key, outcome, learnt_by, status, reference, request_id, body, body_cut, follow_up, second_reference, doubled, first_left_at, answered_at, digest) VALUES
+    ('b47bb659-e17f-882a-b4f2-5b7bfa6ae929', 'outbox_event', 'billing', 'b47bb659-e17f-882a-b4f2-5b7bfa6ae929', 'confirmed', 'answer', 200, NULL, NULL, NULL, 0, NULL, NULL, 0, '2027-01-05 06:44:17.578000', '2027-01-05 06:44:17.578000', '33488988069c1fec8c2288c5f1784e021ca0499f97b3bcbc255958968dc21e87'),
+    ('35cc30a3-7c0b-8220-aedc-a3282483a33e', 'outbox_event', 'billing', '35cc30a3-7c0b-8220-aedc-a3282483a33e', 'rejected', 'answer', 422, NULL, NULL, NULL, 0, NULL, NULL, 0, '2027-01-05 06:44:18.237000', '2027-01-05 06:44:18.237000', '36bec58f80834e7ceae3abf8477f3b80525722a9b4b994197d5cad6ada344b89'),
+    ('shop-rejected', 'shop_retry', 'carrier', '410bac52-415f-8f7b-b487-f896d13f2f05', 'rejected', 'answer', 402, NULL, NULL, NULL, 0, NULL, NULL, 0, NULL, '2027-01-05 06:44:19.596000', '8626553df35a2fc8829bcc852b06febaf9344a85a41ef0012ebf00832ec57df8'),
+    ('log-rejected', 'log_retry', 'carrier', '249bb0ef-24ee-8d00-95e3-2cb61ff18587', 'rejected', 'answer', 402, NULL, NULL, NULL, 0, NULL, NULL, 0, NULL, '2027-01-05 06:44:20.190000', '020df640278c3aa67fb212196928b12d198a3c83aecaabf0b6a7a97ea295e629');
+
+CREATE TABLE "log_retry" (
+    "sequence" INTEGER PRIMARY KEY AUTOINCREMENT,
+ "event_id" VARCHAR(255) NOT NULL,
+ "aggregate_type" VARCHAR(255) NULL,
+ "aggregate_id" VARCHAR(255) NULL,
+    "aggregate_version" BIGINT NULL,
+ "event_type" VARCHAR(255) NOT NULL,
+    "business_key" VARCHAR(128) NULL,
+    "payload" BLOB NULL,
+    "headers" TEXT NULL,
+    "destination" VARCHAR(64) NULL,
+    "route_key" VARCHAR(255) NULL,
+    "status" VARCHAR(16) NOT NULL DEFAULT 'NEW', 
+    "attempts" INT NOT NULL DEFAULT 0,
+    "available_at" TEXT NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f000', 'now')),
+    "lease_token" VARCHAR(64) NULL,
+    "locked_until" TEXT NULL,
+    "last_outcome" VARCHAR(16) NULL,
+    "last_error" VARCHAR(1024) NULL,
+    "created_at" TEXT NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f000', 'now')),
+    "sent_at" TEXT NULL,
+    consign_delay BIGINT NULL,
+    UNIQUE ("event_id")
+);
+CREATE INDEX "log_retry_pending" ON "log_retry" ("status", "available_at", "event_id");
+INSERT INTO log_retry (sequence, event_id, aggregate_type, aggregate_id, aggregate_version, event_type, business_key, payload, headers, destination, route_key, status, attempts, available_at, lease_token, locked_until, last_outcome, last_error, created_at, sent_at, consign_delay) VALUES
+    (1, 'log-rejected', 'order', 'log-rejected', NULL, 'Shipped', NULL, '{"name": "log-rejected", "account": "open", "amount": 10}', '{"tenant":"7"}', NULL, NULL, 'DEAD', 1, '2020-03-01 08:00:00.501000', NULL, NULL, 'dead', 'the provider answered 402', '2020-03-01 08:00:00.501000', NULL, NULL),
+    (2, 'log-fails', 'order', 'log-fails', NULL, 'Shipped', NULL, '{"name": "log-fails", "account": "open", "amount": 10}', '{"tenant":"7"}', NULL, NULL, 'NEW', 0, '2027-01-05 07:44:20.462000', NULL, NULL, 'released', 'unknown: the provider answered 500', '2020-03-01 08:00:00.501000', NULL, 0);
+
+CREATE TABLE "consign_partition" (
+    "outbox" VARCHAR(160) NOT NULL,
+    "partition_count" INT NOT NULL,
+    "partition_number" INT NOT NULL,
+    "relay" VARCHAR(160) NULL,
+    "token" VARCHAR(32) NULL,
+    "lease_until" TEXT NULL,
+    PRIMARY KEY ("outbox", "partition_count", "partition_number")
+);
+INSERT INTO consign_partition (outbox, partition_count, partition_number, relay, token, lease_until) VALUES
+    ('log_retry', 0, 0, 'relay-5abd647e', '673e07ba03d64f919ec91a4e5eb0636f', '2027-01-05 07:44:20.328000'),
+    ('shop_retry', 0, 0, 'relay-7b5b47a6', 'ec0f03712a0643c4a035f11620cecc08', '2027-01-05 07:44:20.350000');
+
+CREATE TABLE "consign_intake" (
+    "outbox" VARCHAR(160) NOT NULL,
+    "existing_rows" VARCHAR(16) NOT NULL,
+    "open_terms" BIGINT NOT NULL,
+    "rows_met" BIGINT NOT NULL,
+    PRIMARY KEY ("outbox")
+);
+INSERT INTO consign_intake (outbox, existing_rows, open_terms, rows_met) VALUES
+    ('log_event', 'publish', 1, 1),
+    ('shop_event', 'publish', 1, 1);
+
+CREATE TABLE "consign_passed_by" (
+    "outbox" VARCHAR(160) NOT NULL,
+    "row_key" VARCHAR(255) NOT NULL,
+    "event_id" VARCHAR(255) NOT NULL,
+    "reason" VARCHAR(1024) NOT NULL,
+    "tries" BIGINT NOT NULL,
+    "retry_at" TEXT NOT NULL,
+    PRIMARY KEY ("outbox", "row_key")
+);
+INSERT INTO consign_passed_by (outbox, row_key, event_id, reason, tries, retry_at) VALUES
+    ('shop_event', 'shop-unreadable', 'shop-unreadable', 'headers: an array instead of an object', 1, '2027-01-05 06:44:21.837000'),
+    ('log_event', 'log-unreadable', 'log-unreadable', 'headers: an array instead of an object', 1, '2027-01-05 06:44:22.427000'),
+    ('log_event', 'log-undeletable', 'log-undeletable', 'the row cannot be deleted: the store rejected a value: FOREIGN KEY constraint failed', 1, '2027-01-05 06:44:22.622000');
+
+CREATE TABLE "shop_retry" (
+    "sequence" INTEGER PRIMARY KEY AUTOINCREMENT,
+ "event_id" VARCHAR(255) NOT NULL,
+ "aggregate_type" VARCHAR(255) NULL,
+ "aggregate_id" VARCHAR(255) NULL,
+    "aggregate_version" BIGINT NULL,
+ "event_type" VARCHAR(255) NOT NULL,
+    "business_key" VARCHAR(128) NULL,
+    "payload" BLOB NULL,
+    "headers" TEXT NULL,
+    "destination" VARCHAR(64) NULL,
+    "route_key" VARCHAR(255) NULL,
+    "status" VARCHAR(16) NOT NULL DEFAULT 'NEW', 
+    "attempts" INT NOT NULL DEFAULT 0,
+    "available_at" TEXT NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f000', 'now')),
+    "lease_token" VARCHAR(64) NULL,
+    "locked_until" TEXT NULL,
+    "last_outcome" VARCHAR(16) NULL,
+    "last_error" VARCHAR(1024) NULL,
+    "created_at" TEXT NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f000', 'now')),
+    "sent_at" TEXT NULL,
+    consign_delay BIGINT NULL,
+    UNIQUE ("event_id")
+);
+CREATE INDEX "shop_retry_pending" ON "shop_retry" ("status", "available_at", "event_id");
+INSERT INTO shop_retry (sequence, event_id, aggregate_type, aggregate_id, aggregate_version, event_type, business_key, payload, headers, destination, route_key, status, attempts, available_at, lease_token, locked_until, last_outcome, last_error, created_at, sent_at, consign_delay) VALUES
+    (1, 'shop-rejected', NULL, 'shop-rejected', NULL, 'Shipped', NULL, '{"name": "shop-rejected", "account": "open", "amount": 10}', '{"tenant":"7"}', NULL, NULL, 'DEAD', 1, '2020-03-01 08:00:00.501000', NULL, NULL, 'dead', 'the provider answered 402', '2020-03-01 08:00:00.501000', NULL, NULL),
+    (2, 'shop-fails', NULL, 'shop-fails', NULL, 'Shipped', NULL, '{"name": "shop-fails", "account": "open", "amount": 10}', '{"tenant":"7"}', NULL, NULL, 'NEW', 0, '2027-01-05 07:44:19.870000', NULL, NULL, 'released', 'unknown: the provider answered 500', '2020-03-01 08:00:00.501000', NULL, 0);
+
+CREATE TABLE "consign_copy" (
+    "outbox" VARCHAR(160) NOT NULL,
+    "row_key" VARCHAR(255) NOT NULL,
+    "event_id" VARCHAR(255) NOT NULL,
+    "checksum" BIGINT NOT NULL,
+    "failed" INT NOT NULL,
+    "attempts" BIGINT NOT NULL,
+    PRIMARY KEY ("outbox", "row_key")
+);
+INSERT INTO consign_copy (outbox, row_key, event_id, checksum, failed, attempts) VALUES
+    ('shop_event', 'shop-rejected', 'shop-rejected', 7735599429759487621, 1, 1),
+    ('shop_event', 'shop-fails', 'shop-fails', 7230847118752900499, 0, 0);
+
+CREATE TABLE "consumed_operation" (
+    "consumer_name" VARCHAR(64) NOT NULL,
+    "business_key" VARCHAR(128) NOT NULL,
+    "event_id" VARCHAR(255) NULL,
+    "fingerprint" CHAR(64) NULL,
+    "aggregate_version" BIGINT NULL,
+    "comparison_version" INT NULL,
+    "applied_at" TEXT NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f000', 'now')), "amount"
+    BIGINT NULL,
+    PRIMARY KEY ("consumer_name", "business_key")
+);
+CREATE INDEX "idx_push" ON "consumed_operation" ("event_id", "consumer_name");
+INSERT INTO consumed_operation (consumer_name, business_key, event_id, fingerprint, aggregate_version, comparison_version, applied_at, amount) VALUES
+    ('points', 'sent', 'sent', NULL, NULL, 1, '2027-01-05 06:44:16.520000', 10),
+    ('billing', 'push-sent', 'push-sent', 'a8b88b82fe90a16048eb8851fe382405395cd395dafaa7ca9be90ec00f82a72b', NULL, 1, '2027-01-05 06:44:17.366000', NULL),
+    ('billing', 'push-rejected', 'push-rejected', 'a8b88b82fe90a16048eb8851fe382405395cd395dafaa7ca9be90ec00f82a72b', NULL, 1, '2027-01-05 06:44:17.949000', NULL),
+    ('billing', 'push-fails', 'push-fails', 'a8b88b82fe90a16048eb8851fe382405395cd395dafaa7ca9be90ec00f82a72b', NULL, 1, '2027-01-05 06:44:18.520000', NULL),
+    ('billing', 'push-hangs', 'push-hangs', 'a8b88b82fe90a16048eb8851fe382405395cd395dafaa7ca9be90ec00f82a72b', NULL, 1, '2027-01-05 06:44:18.689000', NULL),
+    ('billing', 'push-new', 'push-new', 'a8b88b82fe90a16048eb8851fe382405395cd395dafaa7ca9be90ec00f82a72b', NULL, 1, '2027-01-05 06:44:21.019000', NULL);
+
+CREATE TABLE "consign_conflict" (
+    "id" INTEGER PRIMARY KEY AUTOINCREMENT,
+    "consumer_name" VARCHAR(128) NOT NULL,
+    "business_key" VARCHAR(512) NOT NULL,
+    "content_digest" CHAR(64) NOT NULL,
+    "event_id" VARCHAR(255) NULL,
+    "existing_event_id" VARCHAR(255) NULL,
+    "comparison" TEXT NOT NULL,
+    "existing" TEXT NOT NULL,
+    "message_id" VARCHAR(255) NULL,
+    "message_type" VARCHAR(255) NULL,
+    "source" VARCHAR(255) NOT NULL,
+    "headers" TEXT NULL,
+    "payload_bytes" BIGINT NOT NULL,
+    "existing_payload_bytes" BIGINT NULL,
+    "count" BIGINT NOT NULL,
+    "first_seen_at" TEXT NOT NULL,
+    "last_seen_at" TEXT NOT NULL,
+    "resolved_at" TEXT NULL,
+    "resolution" VARCHAR(255) NULL,
+    "payload" BLOB NOT NULL,
+    "existing_payload" BLOB NULL,
+    UNIQUE ("consumer_name", "business_key", "content_digest")
+);
+INSERT INTO consign_conflict (id, consumer_name, business_key, content_digest, event_id, existing_event_id, comparison, existing, message_id, message_type, source, headers, payload_bytes, existing_payload_bytes, count, first_seen_at, last_seen_at, resolved_at, resolution, payload, existing_payload) VALUES
+    (1, 'points', 'sent', '264c0e0d03dec862da5298c837428b4e1e5f6940f23234a51f7f371f062c06d6', 'conflict', 'sent', 'amount=99', 'amount=10', 'conflict', 'Paid', 'points', '{"cloudEvents:id":"conflict","cloudEvents:source":"consign/bus","cloudEvents:specversion":"1.0","cloudEvents:time":"2027-01-05T06:44:16.715000Z","cloudEvents:type":"Paid","consign-outbox":"main"}', 49, 49, 1, '2027-01-05 06:44:16.882000', '2027-01-05 06:44:16.882000', NULL, NULL, CAST('{"name": "sent", "account": "open", "amount": 99}' AS BLOB), CAST('{"name": "sent", "account": "open", "amount": 10}' AS BLOB));
+
+CREATE TABLE "consign_dead_delivery" (
+    "id" INTEGER PRIMARY KEY AUTOINCREMENT,
+    "consumer_name" VARCHAR(128) NOT NULL,
+    "content_digest" CHAR(64) NOT NULL,
+    "business_key" VARCHAR(255) NULL,
+    "message_id" VARCHAR(255) NULL,
+    "message_type" VARCHAR(255) NULL,
+    "source" VARCHAR(255) NOT NULL,
+    "reason" VARCHAR(1024) NOT NULL,
+    "attempts" INT NULL,
+    "headers" TEXT NULL,
+    "payload_bytes" BIGINT NOT NULL,
+    "count" BIGINT NOT NULL,
+    "first_seen_at" TEXT NOT NULL,
+    "last_seen_at" TEXT NOT NULL,
+    "resolved_at" TEXT NULL,
+    "resolution" VARCHAR(255) NULL,
+    "payload" BLOB NOT NULL,
+    UNIQUE ("consumer_name", "content_digest")
+);
+INSERT INTO consign_dead_delivery (id, consumer_name, content_digest, business_key, message_id, message_type, source, reason, attempts, headers, payload_bytes, count, first_seen_at, last_seen_at, resolved_at, resolution, payload) VALUES
+    (1, 'points', '9bb9397cf3264bf74db152696db689799f86756865fd8b44758f185204c09cd2', 'dead-delivery', 'dead-delivery', 'Paid', 'points', 'statement 1 of points changed 0 rows, expected exactly 1', 2, '{"cloudEvents:id":"dead-delivery","cloudEvents:source":"consign/bus","cloudEvents:specversion":"1.0","cloudEvents:subject":"dead-delivery","cloudEvents:time":"2027-01-05T06:44:16.084000Z","cloudEvents:type":"Paid","consign-aggregate-id":"dead-delivery","consign-outbox":"main","tenant":"7"}', 60, 1, '2027-01-05 06:44:16.538000', '2027-01-05 06:44:16.538000', NULL, NULL, CAST('{"name": "dead-delivery", "account": "closed", "amount": 10}' AS BLOB));
+
+CREATE TABLE "consign_progress" (
+    "consumer_name" VARCHAR(128) NOT NULL,
+    "aggregate" VARCHAR(255) NOT NULL,
+    "version" BIGINT NULL,
+    "state" VARCHAR(64) NULL,
+    "updated_at" TEXT NOT NULL,
+    PRIMARY KEY ("consumer_name", "aggregate")
+);
+
+CREATE TABLE "consign_parked_delivery" (
+    "id" INTEGER PRIMARY KEY AUTOINCREMENT,
+    "consumer_name" VARCHAR(128) NOT NULL,
+    "content_digest" CHAR(64) NOT NULL,
+    "business_key" VARCHAR(512) NULL,
+    "message_id" VARCHAR(255) NULL,
+    "message_type" VARCHAR(255) NULL,
+    "source" VARCHAR(255) NOT NULL,
+    "headers" TEXT NULL,
+    "reason" VARCHAR(16) NOT NULL,
+    "detail" VARCHAR(1024) NOT NULL,
+    "attempts" INT NOT NULL,
+    "aggregate" VARCHAR(255) NULL,
+    "version" BIGINT NULL,
+    "due_at" TEXT NOT NULL,
+    "lease_token" VARCHAR(64) NULL,
+    "locked_until" TEXT NULL,
+    "parked_at" TEXT NOT NULL,
+    "payload" BLOB NOT NULL,
+    UNIQUE ("consumer_name", "content_digest")
+);
+CREATE INDEX "consign_parked_due" ON "consign_parked_delivery" ("consumer_name", "due_at");
+CREATE INDEX "consign_parked_step"
+    ON "consign_parked_delivery" ("consumer_name", "reason", "aggregate", "version");
+INSERT INTO consign_parked_delivery (id, consumer_name, content_digest, business_key, message_id, message_type, source, headers, reason, detail, attempts, aggregate, version, due_at, lease_token, locked_until, parked_at, payload) VALUES
+    (2, 'points', '58c19d134d92678063d5ab3d41603c88207cfac7b3889d483fb34d19c114fb2e', 'parked', 'parked', 'Paid', 'points', '{"cloudEvents:id":"parked","cloudEvents:source":"consign/bus","cloudEvents:specversion":"1.0","cloudEvents:subject":"parked","cloudEvents:time":"2027-01-05T06:44:16.938000Z","cloudEvents:type":"Paid","consign-aggregate-id":"parked","consign-outbox":"main","tenant":"7"}', 'RETRY', 'statement 1 of points changed 0 rows, expected exactly 1', 2, NULL, NULL, '2027-01-05 06:44:19.380000', NULL, NULL, '2027-01-05 06:44:17.032000', CAST('{"name": "parked", "account": "late", "amount": 10}' AS BLOB));
+
+CREATE TABLE "consign_process" (
+    "subject" VARCHAR(128) NOT NULL,
+    "holder" VARCHAR(64) NOT NULL,
+    "held_until" TEXT NOT NULL,
+    "facts" TEXT NOT NULL,
+    PRIMARY KEY ("subject")
+);
+INSERT INTO consign_process (subject, holder, held_until, facts) VALUES
+    ('consumers', 'daf65e42-37a1-423a-ae13-221a339e21e1', '2056-12-28 06:44:16.179000', 'state {"consumers":[{"name":"billing","marker_table":"consumed_operation","queue":{"broker":"embedded","scope":"queue.db","name":"billing"},"events":[],"key":"{/name}"},{"name":"points","marker_table":"consumed_operation","queue":{"broker":"embedded","scope":"queue.db","name":"points"},"events":[],"key":"{/name}"}],"changes":[],"replaced_names":[],"predecessors":{}}'),
+    ('verifier points', 'f5137278-b4b3-4160-aab5-9f172f8adb81', '2027-01-05 06:45:46.199000', ''),
+    ('verification points', '1ce6e90d-a15b-44b6-9229-82c7614f69f8', '2027-01-12 06:44:16.220000', 'state {"verification":{"since":null,"ledgers":{},"progress":{"snapshots":[],"drained_until":null,"possibly_drained_until":null,"newest_created":null,"newest_applied":null,"has_priorities":false},"matched":{},"sentinels":[],"closed":{"dropped":0,"accepted":0,"matched":{},"until":null},"ever_verified":null,"no_match_before":{"secs":0,"nanos":0}},"routing":0,"checked_at":{"secs":0,"nanos":0},"interval":{"secs":0,"nanos":0},"is_foreign":false,"awaits_queue":false,"problem":null,"has_failed":false,"advice":null,"accepted_until":null,"inputs":null,"outboxes":[],"has_seen_queue":false,"is_paused":false,"processing_time":{"secs":0,"nanos":0},"missing_queue":null,"has_unmarked_pushes":false,"needed_index":null,"baselines":{"\"main\" outbox_event available_at ":{"taken_at":{"secs":1799131456,"nanos":218000000},"newest":null,"gaps":[],"unlisted":0}},"baseline_routing":1964953822816772760}'),
+    ('verification billing', '6a7e0321-ccb2-4a3f-95df-31d028cb8bb2', '2027-01-12 06:44:16.306000', 'state {"verification":{"since":{"secs":1799131456,"nanos":220000000},"ledgers":{"\"main\" outbox_event available_at ":{"spans":[],"caught_up_at":{"secs":1799131456,"nanos":229000000},"is_starting":false,"wasted_rows":0}},"progress":{"snapshots":[],"drained_until":null,"possibly_drained_until":null,"newest_created":null,"newest_applied":null,"has_priorities":false},"matched":{},"sentinels":[],"closed":{"dropped":0,"accepted":0,"matched":{},"until":null},"ever_verified":{"start":{"secs":1799131456,"nanos":220000000},"end":{"secs":1799131456,"nanos":229000000}},"no_match_before":{"secs":18446744073709551615,"nanos":999999999}},"routing":1964953822816772760,"checked_at":{"secs":1799131456,"nanos":229000000},"interval":{"secs":60,"nanos":0},"is_foreign":false,"awaits_queue":false,"problem":"the published rows of log_event are deleted: keep them, and mark them as sent","has_failed":false,"advice":null,"accepted_until":null,"inputs":16685600734574544157,"outboxes":[],"has_seen_queue":false,"is_paused":false,"processing_time":{"secs":0,"nanos":0},"missing_queue":null,"has_unmarked_pushes":false,"needed_index":null,"baselines":{},"baseline_routing":1964953822816772760}'),
+    ('verification billing:pushed', 'c6855583-fc6b-4016-8504-86555af84c5b', '2027-01-12 06:44:16.312000', 'state {"verification":{"since":{"secs":1799131456,"nanos":222000000},"ledgers":{"\"main\" outbox_event available_at ":{"spans":[],"caught_up_at":{"secs":1799131456,"nanos":238000000},"is_starting":false,"wasted_rows":0}},"progress":{"snapshots":[],"drained_until":null,"possibly_drained_until":null,"newest_created":null,"newest_applied":null,"has_priorities":false},"matched":{},"sentinels":[],"closed":{"dropped":0,"accepted":0,"matched":{},"until":null},"ever_verified":{"start":{"secs":1799131456,"nanos":222000000},"end":{"secs":1799131456,"nanos":238000000}},"no_match_before":{"secs":18446744073709551615,"nanos":999999999}},"routing":1964953822816772760,"checked_at":{"secs":1799131456,"nanos":238000000},"interval":{"secs":60,"nanos":0},"is_foreign":true,"awaits_queue":false,"problem":null,"has_failed":false,"advice":null,"accepted_until":null,"inputs":8556445246977061536,"outboxes":[],"has_seen_queue":false,"is_paused":false,"processing_time":{"secs":0,"nanos":0},"missing_queue":null,"has_unmarked_pushes":false,"needed_index":null,"baselines":{},"baseline_routing":1964953822816772760}'),
+    ('verifier billing', 'f5137278-b4b3-4160-aab5-9f172f8adb81', '2027-01-05 06:45:46.226000', ''),
+    ('verifier billing:pushed', 'f5137278-b4b3-4160-aab5-9f172f8adb81', '2027-01-05 06:45:46.237000', ''),
+    ('destinations', '132ee104-8255-45e3-bcfa-39c7bc18d213', '2056-12-28 06:44:16.246000', 'state {"tables":[{"table":"outbox_event","inbox":null,"push_consumers":[],"targets":[{"kind":"queue","name":"audit","server":"embedded:/srv/shop/queue.db"},{"kind":"queue","name":"billing","server":"embedded:/srv/shop/queue.db"},{"kind":"queue","name":"points","server":"embedded:/srv/shop/queue.db"},{"kind":"endpoint","path_digest":1098623738,"server":"http://127.0.0.1:34945"}]},{"table":"log_event","inbox":null,"push_consumers":[],"targets":[{"kind":"queue","name":"audit","server":"embedded:/srv/shop/queue.db"},{"kind":"queue","name":"billing","server":"embedded:/srv/shop/queue.db"},{"kind":"queue","name":"points","server":"embedded:/srv/shop/queue.db"},{"kind":"endpoint","path_digest":1098623738,"server":"http://127.0.0.1:34945"}]},{"table":"shop_event","inbox":null,"push_consumers":[],"targets":[{"kind":"queue","name":"audit","server":"embedded:/srv/shop/queue.db"},{"kind":"queue","name":"billing","server":"embedded:/srv/shop/queue.db"},{"kind":"queue","name":"points","server":"embedded:/srv/shop/queue.db"},{"kind":"endpoint","path_digest":1098623738,"server":"http://127.0.0.1:34945"}]}]}'),
+    ('leaders 74f3e694241889741db741f0e299edfa', '74f3e694241889741db741f0e299edfa', '2027-01-05 06:44:27.294000', '1986a11f7582de1d' || char(10) || '2'),
+    ('pending a8cb692a27c62101509720c7557961d3', 'a8cb692a27c62101509720c7557961d3', '2027-01-05 06:44:31.335000', '' || char(10) || 'log_event' || char(10) || '' || char(10) || 'no `pending`'),
+    ('pending 7fd11178edea9488a8475a9271f0017b', '7fd11178edea9488a8475a9271f0017b', '2027-01-05 06:44:31.368000', '' || char(10) || 'shop_event' || char(10) || 'status="pending"' || char(10) || '`pending = { status = "pending" }`');
+
+CREATE TABLE "consign_reconcile" (
+    "check_name" VARCHAR(200) NOT NULL,
+    "run" BIGINT NOT NULL,
+    "finished_at" TEXT NOT NULL,
+    "left_keys" BIGINT NOT NULL,
+    "right_keys" BIGINT NOT NULL,
+    "missing" BIGINT NOT NULL,
+    "extra" BIGINT NOT NULL,
+    "different" BIGINT NOT NULL,
+    "unjudged" BIGINT NOT NULL,
+    "failure" VARCHAR(1024) NULL,
+    PRIMARY KEY ("check_name", "run")
+);
+
+CREATE TABLE "consign_discrepancy" (
+    "check_name" VARCHAR(200) NOT NULL,
+    "line" BIGINT NOT NULL,
+    "kind" VARCHAR(16) NOT NULL,
+    "business_key" VARCHAR(1024) NOT NULL,
+    "event_id" VARCHAR(255) NULL,
+    "place" VARCHAR(16) NULL,
+    "detail" VARCHAR(1024) NOT NULL,
+    "first_seen_at" TEXT NOT NULL,
+    PRIMARY KEY ("check_name", "line")
+);
+
+CREATE TABLE "consign_history" (
+    "step_micros" INTEGER NOT NULL,
+    "slot" INTEGER NOT NULL,
+    "began_micros" INTEGER NOT NULL,
+    "published" INTEGER NOT NULL,
+    "publish_failed" INTEGER NOT NULL,
+    "publish_millis" INTEGER NOT NULL,
+    "publish_timed" INTEGER NOT NULL,
+    "applied" INTEGER NOT NULL,
+    "apply_failed" INTEGER NOT NULL,
+    "apply_millis" INTEGER NOT NULL,
+    "apply_timed" INTEGER NOT NULL,
+    "dead" INTEGER NOT NULL,
+    "waiting" INTEGER NULL,
+    "queued" INTEGER NULL,
+    PRIMARY KEY ("step_micros", "slot")
+);
+INSERT INTO consign_history (step_micros, slot, began_micros, published, publish_failed, publish_millis, publish_timed, applied, apply_failed, apply_millis, apply_timed, dead, waiting, queued) VALUES
+    (10000000, 2650000000, 1799131450000000, 0, 0, 0, 0, 1, 4, 880, 5, 1, NULL, NULL),
+    (300000000, 24000000000, 1799131200000000, 0, 0, 0, 0, 1, 4, 880, 5, 1, NULL, NULL),
+    (3600000000, 453600000000, 1799128800000000, 0, 0, 0, 0, 1, 4, 880, 5, 1, NULL, NULL);
