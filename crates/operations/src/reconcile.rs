@@ -28,7 +28,6 @@
 //!   repairs.
 //! - `walk` scans one side, `sorted` sorts its keys, and `folder` stores finished work.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -38,7 +37,6 @@ use consign_config::Config;
 use consign_config::reconcile::DeclaredCheck;
 use consign_socket::lookup;
 use consign_store::Database;
-use consign_store::reconcile::NAMED_MAX;
 
 use crate::places::{self, Places, QueryError, Sender};
 
@@ -61,8 +59,7 @@ mod superseded;
 mod walk;
 
 use folder::{Folder, WorkFolder};
-use outcome::Unverified;
-pub use outcome::{Checked, Discrepancy, Kind, Outcome, Place};
+pub use outcome::{Checked, Discrepancy, Kind, Outcome, Place, Unverified};
 use records::Recipient;
 
 #[derive(Clone, Debug)]
@@ -81,8 +78,6 @@ pub struct Reconciler<'r> {
     config: &'r Config,
     places: Places,
     recipients: Vec<Recipient>,
-    /// What each completed check could not verify, by name. [`Outcome`] is API, and cannot gain a field for it.
-    unverified: Mutex<BTreeMap<String, Unverified>>,
     options: Options,
     /// Called with a progress line after each page.
     progress: &'r (dyn Fn(String) + Sync),
@@ -144,14 +139,7 @@ impl<'r> Reconciler<'r> {
             options.checks = checks(config);
         }
         let places = Places::open(config, lookup::timeout()).await;
-        Self {
-            config,
-            recipients: Recipient::all(&places),
-            places,
-            unverified: Mutex::default(),
-            options,
-            progress,
-        }
+        Self { config, recipients: Recipient::all(&places), places, options, progress }
     }
 
     /// Runs the checks in sequence and records each in `history`. Finished work stays in the work folder if
@@ -176,18 +164,14 @@ impl<'r> Reconciler<'r> {
         for (number, name) in self.options.checks.iter().enumerate() {
             let outcome_file = format!("outcome-{number}");
             // The interrupted run has already finished this check.
-            if let Some((outcome, unverified)) = folder.read(&outcome_file)? {
-                self.keep_unverified(name, unverified);
+            if let Some(outcome) = folder.read(&outcome_file)? {
                 all.push(Checked { name: name.clone(), outcome: Ok(outcome) });
                 continue;
             }
 
             let keys_folder = folder.inner(&number.to_string())?;
-            let mut unverified = Unverified::default();
-            let mut outcome = self
-                .compare(name, history, &keys_folder, &mut unverified)
-                .await
-                .map_err(|error| format!("{error:#}"));
+            let mut outcome =
+                self.compare(name, history, &keys_folder).await.map_err(|error| format!("{error:#}"));
             // The commands in the details are about the records and the queue of the check's consumer.
             let owner = self.places.owner(name);
             for found in outcome.iter_mut().flat_map(|outcome| &mut outcome.named) {
@@ -195,13 +179,7 @@ impl<'r> Reconciler<'r> {
             }
             consign_failpoint::pass("reconcile.after_second_look");
 
-            // All discrepancies are counted, but only the `named` ones are listed with their keys.
-            let named = outcome.as_ref().map_or(&[][..], |outcome| &outcome.named);
-            let found = unverified
-                .records()
-                .chain(named.iter().map(Discrepancy::record))
-                .take(NAMED_MAX as usize)
-                .collect();
+            let found = outcome.as_ref().map(Outcome::records).unwrap_or_default();
             let counts = outcome.as_ref().map(|outcome| outcome.counts).map_err(Clone::clone);
             if let Err(error) = history.record_run(name, counts, found).await {
                 tracing::warn!(
@@ -211,8 +189,7 @@ impl<'r> Reconciler<'r> {
             }
 
             if let Ok(outcome) = &outcome {
-                folder.write(&outcome_file, &(outcome, &unverified))?;
-                self.keep_unverified(name, unverified);
+                folder.write(&outcome_file, outcome)?;
                 keys_folder.remove()?;
             }
             all.push(Checked { name: name.clone(), outcome });
@@ -225,25 +202,15 @@ impl<'r> Reconciler<'r> {
         Ok(all)
     }
 
-    fn keep_unverified(&self, check: &str, unverified: Unverified) {
-        self.unverified.lock().unwrap_or_else(PoisonError::into_inner).insert(check.to_owned(), unverified);
-    }
-
     /// Returns the outboxes that a recipient reads from, each with its index in `Places::senders`.
     fn senders_of(&self, recipient: &Recipient) -> Vec<(usize, &Sender)> {
         self.places.senders.iter().enumerate().filter(|(_, sender)| recipient.reads_from(sender)).collect()
     }
 
     /// Runs the check `name`, with `folder` for its sorted keys.
-    async fn compare(
-        &self,
-        name: &str,
-        home: &Database,
-        folder: &Folder,
-        unverified: &mut Unverified,
-    ) -> anyhow::Result<Outcome> {
+    async fn compare(&self, name: &str, home: &Database, folder: &Folder) -> anyhow::Result<Outcome> {
         match self.check(name)? {
-            Check::Consumer => Box::pin(consumer::check(self, name, home, folder, unverified)).await,
+            Check::Consumer => Box::pin(consumer::check(self, name, home, folder)).await,
             Check::Declared(check) => declared::check(self, check, folder).await,
             Check::Provider(destination) => provider::check(self, destination).await,
             Check::UnreadableNeighbour(failure) => Err(failure.clone().into()),

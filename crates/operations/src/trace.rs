@@ -48,7 +48,6 @@ pub mod verdict;
 
 use applied::TracedTable;
 use judge::{Addressee, BrokerCopies, ConsumerState, Journey, TracedDestination};
-use links::LinkedReport;
 use marker_age::EventAge;
 use report::{Evidence, Handoff, Reason, Report, TraceLines};
 
@@ -103,23 +102,19 @@ impl LocatedEvent<'_> {
 impl Tracer<'_> {
     /// Traces the event with this id or, if there is none, the events with this business key.
     pub async fn id_or_key(self, text: &str) -> Report {
-        self.linked_id_or_key(text).await.report
-    }
-
-    pub async fn linked_id_or_key(self, text: &str) -> LinkedReport {
-        let mut report = LinkedReport::default();
+        let mut report = Report::default();
         search::by_id_or_key(self, &mut report, text).await;
         report
     }
 
     pub async fn aggregate(self, aggregate: &str) -> Report {
-        let mut report = LinkedReport::default();
+        let mut report = Report::default();
         search::by_aggregate(self, &mut report, aggregate).await;
-        report.report
+        report
     }
 
     /// Reports one event's whole path: its row, its publish attempts, and then its HTTP call or each consumer.
-    async fn follow(self, report: &mut LinkedReport, found: &LocatedEvent<'_>) {
+    async fn follow(self, report: &mut Report, found: &LocatedEvent<'_>) {
         let LocatedEvent { sender, store, traced, .. } = found;
         let config = &sender.config;
         let event_id = traced.event_id.as_str();
@@ -204,7 +199,7 @@ impl Tracer<'_> {
 
         let (effects, pushed): (Vec<_>, Vec<_>) = effects.into_iter().unzip();
         for effect in effects {
-            report.append(effect);
+            report.add(effect);
         }
         // A consumer with `push_to` stores the message as a new event, which has a path of its own.
         for id in pushed.iter().flatten() {
@@ -310,7 +305,7 @@ async fn trace_consumer(
     reach: Reach,
     journey: Journey<'_>,
     position: Option<Position>,
-) -> (LinkedReport, Option<String>) {
+) -> (Report, Option<String>) {
     let (mut message, operation) = receiver.read(event, outbox_header(&sender.config, &sender.outbox.name));
     let to = Addressee {
         name: &receiver.name,
@@ -322,7 +317,7 @@ async fn trace_consumer(
         operation: &operation,
     };
 
-    let mut report = LinkedReport::default();
+    let mut report = Report::default();
     let mut lines = TraceLines::about(places.owner(&receiver.name), journey.event_id, &mut report);
     if receiver.consumer.is_external()
         && !receiver.config.keeps_records(receiver.consumer.consumer.name())

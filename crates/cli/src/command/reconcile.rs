@@ -130,7 +130,7 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     } else {
         (Vec::new(), None)
     };
-    report::print(&reconciler, &all, &repairs, grace, form)?;
+    report::print(&all, &repairs, grace, form)?;
 
     let is_consistent =
         all.iter().flat_map(|checked| &checked.outcome).all(|outcome| outcome.counts.discrepancies() == 0);

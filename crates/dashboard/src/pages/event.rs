@@ -14,9 +14,9 @@ use consign_operations::horizon;
 use consign_operations::places::Places;
 use consign_operations::push_replay::PushReplay;
 use consign_operations::trace::Tracer;
-use consign_operations::trace::links::{LinkTarget, LinkedReport, RecordLink};
+use consign_operations::trace::links::{LinkTarget, RecordLink};
 use consign_operations::trace::readable::make_readable;
-use consign_operations::trace::report::{Evidence, Fact, Handoff};
+use consign_operations::trace::report::{Evidence, Fact, Handoff, Report};
 use consign_operations::trace::verdict::TraceVerdict;
 use consign_socket::lookup;
 use maud::{Markup, html};
@@ -35,8 +35,7 @@ pub const DEPTH: u32 = 4000;
 pub async fn show(visit: &Visit<'_>) -> PageResult {
     let id = requested_id(visit)?;
     let places = open_places(visit).await;
-    let mut report =
-        Tracer { places: &places, contents: visit.contents(), depth: DEPTH }.linked_id_or_key(id).await;
+    let mut report = Tracer { places: &places, contents: visit.contents(), depth: DEPTH }.id_or_key(id).await;
     if !search::has_trace(&report, id) && report.facts.iter().all(|fact| fact.evidence == Evidence::Missing) {
         let content = html! {
             p.notice {
@@ -50,7 +49,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         return Ok(frame::page(visit, id, &content));
     }
 
-    make_readable(&places, &mut report.report).await;
+    make_readable(&places, &mut report).await;
     let holders: Vec<&Fact> =
         report.facts.iter().filter(|fact| is_outbox_row(fact) && fact.event == id).collect();
     let mut rows = Vec::new();
@@ -115,7 +114,7 @@ pub fn is_outbox_row(fact: &Fact) -> bool {
 }
 
 /// Renders the verdict and the facts of each event in the report. The event named `title` gets no heading.
-pub fn render_facts(visit: &Visit<'_>, report: &LinkedReport, title: &str) -> Markup {
+pub fn render_facts(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
     let headings =
         visit.say(["Step", "Where", "Evidence", "Time", "Details"], ["步骤", "位置", "证据", "时间", "说明"]);
     html! {
@@ -123,7 +122,7 @@ pub fn render_facts(visit: &Visit<'_>, report: &LinkedReport, title: &str) -> Ma
             @let event = &facts[0].event;
             @if event != title { h2 { (event_link(visit, Some(event))) } }
             (render_verdict(visit, &TraceVerdict::of(report, event)))
-            (table(headings, facts.iter().map(|fact| render_fact(visit, report, fact))))
+            (table(headings, facts.iter().map(|fact| render_fact(visit, fact))))
             @for gap in report.unknown.iter().filter(|gap| gap.event == *event) {
                 p.quiet {
                     strong { (visit.say("Not known: ", "无法得知：")) }
@@ -171,7 +170,7 @@ fn step_name(visit: &Visit<'_>, handoff: Handoff) -> &'static str {
     }
 }
 
-fn render_fact(visit: &Visit<'_>, report: &LinkedReport, fact: &Fact) -> [Markup; 5] {
+fn render_fact(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
     let handoff = step_name(visit, fact.handoff);
     let (level, evidence) = match fact.evidence {
         Evidence::Proved => (Some(Level::Good), "已证实"),
@@ -188,7 +187,7 @@ fn render_fact(visit: &Visit<'_>, report: &LinkedReport, fact: &Fact) -> [Markup
         text(fact.place.as_str()),
         level.map_or_else(|| text(evidence), |level| level.mark(evidence)),
         date(fact.at.as_deref()),
-        html! { (prose(&fact.text)) @for link in report.links_of(fact) { span.cause { (render_link(visit, link)) } } },
+        html! { (prose(&fact.text)) @for link in &fact.links { span.cause { (render_link(visit, link)) } } },
     ]
 }
 

@@ -40,20 +40,20 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     // Trace the text as an event id or a business key. A single event gets its own page.
     let places = open_places(visit).await;
     let tracer = Tracer { places: &places, contents: visit.contents(), depth: DEPTH };
-    let mut report = tracer.linked_id_or_key(sought).await;
+    let mut report = tracer.id_or_key(sought).await;
     if let Some(first) = report.facts.first().filter(|first| is_outbox_row(first))
         && report.facts.iter().all(|fact| fact.event == first.event)
     {
         return Ok(HttpReply::see_other(&visit.link("event", &[("id", &first.event)])));
     }
 
-    make_readable(&places, &mut report.report).await;
+    make_readable(&places, &mut report).await;
     let is_traced = has_trace(&report, sought);
     let mut is_partial = report.unknown.iter().any(|gap| gap.reason == Reason::NotSearched);
     if !is_traced {
         // Keep only the places that could not be searched.
-        report.report.facts.retain(|fact| fact.evidence == Evidence::Unknown);
-        report.report.unknown.retain(|gap| gap.reason != Reason::NotSearched);
+        report.facts.retain(|fact| fact.evidence == Evidence::Unknown);
+        report.unknown.retain(|gap| gap.reason != Reason::NotSearched);
     }
 
     // Also search for the text as an aggregate id, an event type and the start of an id.

@@ -29,14 +29,14 @@ use crate::places::Receiver;
 const CATCH_UP_TIME: Duration = Duration::from_secs(10);
 const OFFSET_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Checks the consumer `name`, and adds what it cannot verify to `unverified`.
+/// Checks the consumer `name`.
 pub async fn check(
     run: &Reconciler<'_>,
     name: &str,
     home: &Database,
     folder: &Folder,
-    unverified: &mut Unverified,
 ) -> anyhow::Result<Outcome> {
+    let mut unverified = Unverified::default();
     // The first recipient that is checked supplies the totals of both sides. A second one adds only its findings.
     let mut outcome: Option<Outcome> = None;
     for recipient in run.recipients.iter().filter(|recipient| recipient.check == name) {
@@ -57,8 +57,10 @@ pub async fn check(
         let mut narrowed = recipient.clone();
         narrowed.since = recipient.since.max(reported.accepted_until());
         let mut of_recipient = match recipient.receiver() {
-            Some(receiver) => check_queue(run, &narrowed, receiver, &reported, folder, unverified).await?,
-            None => push::check(run, &narrowed, &reported, folder, unverified).await?,
+            Some(receiver) => {
+                check_queue(run, &narrowed, receiver, &reported, folder, &mut unverified).await?
+            }
+            None => push::check(run, &narrowed, &reported, folder, &mut unverified).await?,
         };
         of_recipient.add_reported(Box::pin(reported.discrepancies(run, recipient)).await?);
 
@@ -67,7 +69,7 @@ pub async fn check(
             None => outcome = Some(of_recipient),
         }
     }
-    Ok(outcome.unwrap_or_default())
+    Ok(Outcome { unverified, ..outcome.unwrap_or_default() })
 }
 
 /// Compares the events with the records of a consumer that reads a queue, and marks those that may still be queued.

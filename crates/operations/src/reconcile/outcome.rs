@@ -1,18 +1,16 @@
 //! The result of one check of `consign reconcile`.
 //!
 //! A check compares two *sides* by key. For a consumer, the left side is the sent events, and the right side is its
-//! *records*, usually markers. An [`Outcome`] counts the keys and lists the discrepancies, and [`Unverified`] says
-//! what could not be compared. Both are saved in the work folder, so that an interrupted run can resume.
+//! *records*, usually markers. An [`Outcome`] counts the keys and lists the discrepancies, and says
+//! what could not be compared. It is saved in the work folder, so that an interrupted run can resume.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::PoisonError;
 
 use consign_core::finding::counted;
 use consign_store::reconcile::{Counts, DiscrepancyRecord, NAMED_MAX};
 use consign_store::walk::Position;
 use serde::{Deserialize, Serialize};
 
-use super::Reconciler;
 use super::foreign::LookedUp;
 use super::repair::REPAIRS_MAX;
 
@@ -29,6 +27,7 @@ pub struct Outcome {
     pub counts: Counts,
     /// The first [`NAMED_MAX`] discrepancies, followed by further lost events up to [`REPAIRS_MAX`] in all.
     pub named: Vec<Discrepancy>,
+    pub unverified: Unverified,
 }
 
 /// Lets serde store [`Counts`]. `unjudged` counts the *skipped* keys, whose mismatch proves nothing: the row is too
@@ -69,12 +68,6 @@ pub(super) enum Basis {
         /// Whether the event may have had a record earlier.
         was_verified: bool,
     },
-}
-
-/// Returns whether a missing event is only *overdue*: the consumer has probably read past it, but a worker or a
-/// retry queue may still hold it.
-pub const fn is_overdue(found: &Discrepancy) -> bool {
-    matches!(found.basis, Basis::Reported { is_overdue: true, .. })
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -163,6 +156,12 @@ impl Outcome {
         }
     }
 
+    /// Returns the rows that store the result. All discrepancies are counted, but only some are listed with their keys.
+    pub(super) fn records(&self) -> Vec<DiscrepancyRecord> {
+        let named = self.named.iter().map(Discrepancy::record);
+        self.unverified.records().chain(named).take(NAMED_MAX as usize).collect()
+    }
+
     fn list(&mut self, found: Discrepancy) {
         let limit = if found.is_lost() { REPAIRS_MAX } else { NAMED_MAX as usize };
         if self.named.len() < limit {
@@ -172,6 +171,12 @@ impl Outcome {
 }
 
 impl Discrepancy {
+    /// Returns whether a missing event is only *overdue*: the consumer has probably read past it, but a worker or a
+    /// retry queue may still hold it.
+    pub const fn is_overdue(&self) -> bool {
+        matches!(self.basis, Basis::Reported { is_overdue: true, .. })
+    }
+
     pub fn event_id(&self) -> Option<&str> {
         match &self.origin {
             Origin::Event(_, id) | Origin::Push(_, id) | Origin::Marker(id) => Some(id),
@@ -219,11 +224,6 @@ impl Unverified {
     pub const NOT_VERIFIED: &str = "not_verified";
     pub const UNMATCHED: &str = "unmatched";
 
-    /// Returns the value for a check that `run` has completed.
-    pub fn of(run: &Reconciler<'_>, check: &str) -> Self {
-        run.unverified.lock().unwrap_or_else(PoisonError::into_inner).get(check).cloned().unwrap_or_default()
-    }
-
     /// Returns why the check is not verified, if so.
     pub fn reason(&self) -> Option<String> {
         (!self.reasons.is_empty()).then(|| self.reasons.join("; "))
@@ -265,7 +265,7 @@ impl Unverified {
         }
     }
 
-    pub(super) fn records(&self) -> impl Iterator<Item = DiscrepancyRecord> {
+    fn records(&self) -> impl Iterator<Item = DiscrepancyRecord> {
         let details = [(Self::NOT_VERIFIED, self.reason()), (Self::UNMATCHED, self.describe_unmatched())];
         details.into_iter().filter_map(|(kind, detail)| {
             Some(DiscrepancyRecord {

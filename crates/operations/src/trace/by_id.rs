@@ -19,8 +19,7 @@ use consign_store::outbox::source::trace::has_ignored_row;
 use consign_store::retention::OnSent;
 use futures_util::future::join_all;
 
-use super::links::LinkedReport;
-use super::report::{Evidence, Handoff, Reason, TraceLines};
+use super::report::{Evidence, Handoff, Reason, Report, TraceLines};
 use super::{ATTEMPTS_MAX, LocatedEvent, Tracer, judge};
 use crate::places::{Answer, Places, QueryError, Sender, query};
 
@@ -60,7 +59,7 @@ impl FailedLookups {
 }
 
 /// Traces the event that pushes a message.
-pub async fn trace_push(tracer: Tracer<'_>, report: &mut LinkedReport, id: &str) {
+pub async fn trace_push(tracer: Tracer<'_>, report: &mut Report, id: &str) {
     if Box::pin(trace_without_key(tracer, report, id)).await == EventLookup::Absent {
         let why = "the row was deleted, or the table gave it a number as its id";
         TraceLines::of(id, report).unknown((Handoff::Intent, "outbox"), Reason::RowGone, why);
@@ -69,7 +68,7 @@ pub async fn trace_push(tracer: Tracer<'_>, report: &mut LinkedReport, id: &str)
 
 /// Like [`trace_event`], for a caller that has no business key. If the row is gone, it also reports that the
 /// consumers cannot be checked.
-pub async fn trace_without_key(tracer: Tracer<'_>, report: &mut LinkedReport, text: &str) -> EventLookup {
+pub async fn trace_without_key(tracer: Tracer<'_>, report: &mut Report, text: &str) -> EventLookup {
     let lookup = trace_event(tracer, report, text).await;
     if lookup == EventLookup::RowGone {
         let why = "the payload was deleted with the row, so the consumers' business keys cannot be computed";
@@ -79,7 +78,7 @@ pub async fn trace_without_key(tracer: Tracer<'_>, report: &mut LinkedReport, te
 }
 
 /// Traces the event with this id, and reports each lookup that fails.
-pub async fn trace_event(tracer: Tracer<'_>, report: &mut LinkedReport, text: &str) -> EventLookup {
+pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) -> EventLookup {
     // A search can find a pushed event both directly and through its original.
     if report.facts.iter().any(|fact| fact.event == text && fact.evidence == Evidence::Recorded) {
         return EventLookup::Traced;
@@ -122,7 +121,7 @@ pub async fn trace_event(tracer: Tracer<'_>, report: &mut LinkedReport, text: &s
 /// Traces an event that is in a source table whose sent rows are deleted. Returns whether one has it.
 async fn by_waiting_row(
     tracer: Tracer<'_>,
-    report: &mut LinkedReport,
+    report: &mut Report,
     failures: &mut FailedLookups,
     id: &str,
 ) -> bool {
@@ -172,7 +171,7 @@ async fn by_waiting_row(
 /// Traces an event whose row was deleted but whose attempts or call result remain. Returns `None` if none do.
 async fn by_remaining_records(
     tracer: Tracer<'_>,
-    report: &mut LinkedReport,
+    report: &mut Report,
     failures: &mut FailedLookups,
     id: &EventId,
 ) -> Option<EventLookup> {

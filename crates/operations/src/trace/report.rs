@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::links::{LinkTarget, LinkedReport, RecordLink};
+use super::links::{LinkTarget, RecordLink};
 use super::verdict::TraceVerdict;
 use crate::output::Table;
 use crate::output::wrap::wrap;
@@ -87,6 +87,8 @@ pub struct Fact {
     /// A timestamp by the clock of the database that stored it.
     pub at: Option<String>,
     pub text: String,
+    /// The records that the text refers to.
+    pub links: Vec<RecordLink>,
 }
 
 /// A fact that could not be determined.
@@ -295,26 +297,29 @@ pub(crate) struct TraceLines<'r> {
     event: String,
     /// The service that the lines are about. Their commands get its config.
     owner: Owner,
-    linked: &'r mut LinkedReport,
+    report: &'r mut Report,
 }
 
 impl<'r> TraceLines<'r> {
-    pub fn of(event: impl Into<String>, linked: &'r mut LinkedReport) -> Self {
-        Self::about(Owner::default(), event, linked)
+    pub fn of(event: impl Into<String>, report: &'r mut Report) -> Self {
+        Self::about(Owner::default(), event, report)
     }
 
-    pub fn about(owner: Owner, event: impl Into<String>, linked: &'r mut LinkedReport) -> Self {
-        Self { event: event.into(), owner, linked }
+    pub fn about(owner: Owner, event: impl Into<String>, report: &'r mut Report) -> Self {
+        Self { event: event.into(), owner, report }
     }
 
     /// Returns a writer for the same event, whose lines are about this service.
     pub fn with_owner(&mut self, owner: Owner) -> TraceLines<'_> {
-        TraceLines { event: self.event.clone(), owner, linked: self.linked }
+        TraceLines { event: self.event.clone(), owner, report: self.report }
     }
 
     /// Links the last fact to a record.
     pub fn link(&mut self, target: LinkTarget) {
-        self.linked.link_last_fact(RecordLink { owner: self.owner.clone(), target });
+        let link = RecordLink { owner: self.owner.clone(), target };
+        if let Some(fact) = self.report.facts.last_mut().filter(|fact| !fact.links.contains(&link)) {
+            fact.links.push(link);
+        }
     }
 
     /// Links the last fact to another event, if its id is known.
@@ -332,13 +337,14 @@ impl<'r> TraceLines<'r> {
         at: Option<&String>,
         text: impl Into<String>,
     ) {
-        self.linked.report.facts.push(Fact {
+        self.report.facts.push(Fact {
             event: self.event.clone(),
             handoff,
             place: place.into(),
             evidence,
             at: at.cloned(),
             text: self.owner.advice(&text.into()),
+            links: Vec::new(),
         });
     }
 
@@ -353,29 +359,29 @@ impl<'r> TraceLines<'r> {
         let step = describe_step(handoff, place);
         let why = self.owner.advice(&failure.text);
         let is_same = |gap: &Gap| gap.event == self.event && gap.what == step && gap.why == why;
-        if !self.linked.report.unknown.iter().any(is_same) {
+        if !self.report.unknown.iter().any(is_same) {
             self.unknown((handoff, place), failure.reason, &failure.text);
         }
     }
 
     /// Removes the event's gaps with this reason, because later evidence has made them irrelevant.
     pub fn withdraw(&mut self, reason: Reason) {
-        self.linked.report.unknown.retain(|gap| gap.event != self.event || gap.reason != reason);
+        self.report.unknown.retain(|gap| gap.event != self.event || gap.reason != reason);
     }
 
     /// Records a detail that cannot be determined, unless it is already recorded.
     pub fn gap(&mut self, what: impl Into<String>, reason: Reason, why: impl Into<String>) {
         let why = self.owner.advice(&why.into());
         let gap = Gap { event: self.event.clone(), what: what.into(), reason, why };
-        if !self.linked.report.unknown.contains(&gap) {
-            self.linked.report.unknown.push(gap);
+        if !self.report.unknown.contains(&gap) {
+            self.report.unknown.push(gap);
         }
     }
 
     /// Returns whether a fact about the event already contains `text`.
     pub fn mention(&self, text: &str) -> bool {
         let text = self.owner.advice(text);
-        self.linked.facts.iter().any(|fact| fact.event == self.event && fact.text.contains(&text))
+        self.report.facts.iter().any(|fact| fact.event == self.event && fact.text.contains(&text))
     }
 }
 
@@ -388,7 +394,7 @@ mod tests {
     #[test]
     fn only_what_is_missing_or_unknown_leaves_an_event_unfinished() {
         let done = |evidence| {
-            let mut report = LinkedReport::default();
+            let mut report = Report::default();
             let mut lines = TraceLines::of("e-1", &mut report);
             lines.fact(HERE, Evidence::Proved, None, "");
             lines.fact(HERE, evidence, None, "");
@@ -403,7 +409,7 @@ mod tests {
 
     #[test]
     fn stored_texts_can_neither_forge_lines_nor_drive_a_terminal() {
-        let mut report = LinkedReport::default();
+        let mut report = Report::default();
         let forged = "e\nintent  proved\u{1b}[2J";
         let mut lines = TraceLines::of(forged, &mut report);
         lines.unknown(HERE, Reason::Unavailable, forged);

@@ -14,7 +14,8 @@ use futures_util::future::join_all;
 
 use super::by_id::{EventLookup, FailedLookups, days, deletion, trace_event, trace_without_key};
 use super::keys::{self, RecordsOfKey};
-use super::links::{LinkTarget, LinkedReport};
+use super::links::LinkTarget;
+use super::report::Report;
 use super::report::{Evidence, Handoff, Reason, TraceLines};
 use super::{Tracer, markers_kept};
 use crate::places::{Answer, Places, Sender, query};
@@ -26,7 +27,7 @@ const EVENTS_MAX: u32 = 20;
 pub const DUE_BEFORE: &str = "events due before ";
 
 /// Traces the newest events of an aggregate.
-pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut LinkedReport, aggregate: &str) {
+pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &str) {
     let search = OutboxSearch::run(tracer, Sought::Aggregate(aggregate)).await;
     search.report_limits(&mut TraceLines::of(aggregate, report));
     search.failures.report(tracer.places, &mut TraceLines::of(aggregate, report));
@@ -40,7 +41,7 @@ pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut LinkedReport, aggrega
 
 /// Traces the event with the id `text`. If there is none, treats `text` as a business key, and traces every
 /// event that a marker, a conflict or an outbox row connects with it.
-pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut LinkedReport, text: &str) {
+pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     // Also accept the forms that `consign dead list` prints: outbox:EVENT_ID and outbox/NAME:EVENT_ID.
     let letter = text.split_once(':').filter(|(side, _)| side.split('/').next() == Some("outbox"));
     let mut is_id_absent = true;
@@ -96,7 +97,7 @@ fn distinct_events(key_records: &[RecordsOfKey<'_>], in_outboxes: &[&str]) -> Ve
 /// Traces an event. If it has no row, the records of its key show its effects.
 async fn trace_with_key(
     tracer: Tracer<'_>,
-    report: &mut LinkedReport,
+    report: &mut Report,
     event_id: &str,
     key: &str,
     key_records: &[RecordsOfKey<'_>],
@@ -114,7 +115,7 @@ async fn trace_with_key(
 
 /// Reports an event that appears only in markers and conflicts.
 fn report_without_row(
-    report: &mut LinkedReport,
+    report: &mut Report,
     event_id: &str,
     lookup: EventLookup,
     key: &str,

@@ -73,7 +73,7 @@ impl fmt::Display for TraceVerdict<'_> {
 mod tests {
     use super::Evidence::{Inferred, Missing, Proved, Recorded, Unknown};
     use super::*;
-    use crate::trace::links::LinkedReport;
+    use crate::trace::report::Report;
     use crate::trace::report::TraceLines;
 
     #[test]
@@ -86,7 +86,7 @@ mod tests {
             (Unknown, [Missing, Missing], "unknown"),
             (Missing, [Missing, Missing], "not found"),
         ] {
-            let mut report = LinkedReport::default();
+            let mut report = Report::default();
             let mut lines = TraceLines::of("e-1", &mut report);
             lines.fact((Handoff::Intent, "outbox"), intent, None, "");
             for evidence in sms {

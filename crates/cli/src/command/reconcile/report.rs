@@ -1,7 +1,7 @@
 //! Prints the results of `consign reconcile`. Each is built as JSON first, and the tables are made from that.
 //!
 //! A *check* compares the keys of a left side, such as sent events, with those of a right side, such as markers. A
-//! key is `missing` if only the left has it, and `extra` if only the right does. [`Unverified`] describes what a
+//! key is `missing` if only the left has it, and `extra` if only the right does. `unverified` describes what a
 //! check could not decide, including *unmatched* events, which have no record and may need none. A repair is *held*
 //! if a [`Hold`] gives a reason not to send its event again.
 
@@ -13,10 +13,9 @@ use consign_core::finding::counted;
 use consign_core::printed::printed_utc;
 use consign_operations::age;
 use consign_operations::output::{self, Form, Table};
-use consign_operations::reconcile::outcome::{Unverified, is_overdue};
 use consign_operations::reconcile::repair::Repair;
 use consign_operations::reconcile::repair::review::Hold;
-use consign_operations::reconcile::{Checked, Place, Reconciler};
+use consign_operations::reconcile::{Checked, Outcome, Place};
 use consign_store::Database;
 use consign_store::reconcile::{Counts, NAMED_MAX};
 use serde_json::{Value, json};
@@ -31,16 +30,8 @@ const COUNTS: [&str; 6] = ["left", "right", "missing", "extra", "different", "un
 /// A repair and its result, which is `None` if the repair is only planned.
 pub type RepairRow<'r> = (Repair<'r>, Option<anyhow::Result<EventId>>);
 
-pub fn print(
-    run: &Reconciler<'_>,
-    all: &[Checked],
-    repairs: &[RepairRow<'_>],
-    grace: Duration,
-    form: Form,
-) -> anyhow::Result<()> {
-    let unverified: Vec<_> = all.iter().map(|checked| Unverified::of(run, &checked.name)).collect();
-    let checks: Vec<Value> =
-        all.iter().zip(&unverified).map(|(checked, unverified)| check_json(checked, unverified)).collect();
+pub fn print(all: &[Checked], repairs: &[RepairRow<'_>], grace: Duration, form: Form) -> anyhow::Result<()> {
+    let checks: Vec<Value> = all.iter().map(check_json).collect();
     let commands = Hold::replay_commands(repairs.iter().filter_map(|(repair, _)| Hold::of(repair)));
     let repairs: Vec<Value> = repairs.iter().map(repair_json).collect();
 
@@ -60,7 +51,8 @@ pub fn print(
             ))?;
         }
 
-        for (name, unverified) in all.iter().map(|checked| &checked.name).zip(&unverified) {
+        for Checked { name, outcome } in all {
+            let Ok(Outcome { unverified, .. }) = outcome else { continue };
             if let Some(reason) = unverified.reason() {
                 output::print(format_args!("\n{name}: not verified: {}\n", output::printable(&reason)))?;
             } else if let Some(unmatched) = unverified.describe_unmatched() {
@@ -75,17 +67,19 @@ pub fn print(
         }
     }
 
-    for (Checked { name, outcome }, Unverified { unmatched, .. }) in all.iter().zip(unverified) {
+    for Checked { name, outcome } in all {
         match outcome {
             Err(failure) => output::print_error(format_args!("{name}: not verified: {failure}")),
             // `unjudged` includes the unmatched events, which were reported above.
-            Ok(outcome) if outcome.counts.unjudged > unmatched => output::print_note(format_args!(
-                "{name}: keys skipped: {}. They are newer than {} (see --grace), changed during the run, precede \
+            Ok(outcome) if outcome.counts.unjudged > outcome.unverified.unmatched => {
+                output::print_note(format_args!(
+                    "{name}: keys skipped: {}. They are newer than {} (see --grace), changed during the run, precede \
                  the records that the consumer keeps, have no creation time, or the config does not say whether it \
                  receives their events",
-                outcome.counts.unjudged - unmatched,
-                age::shown(grace)
-            )),
+                    outcome.counts.unjudged - outcome.unverified.unmatched,
+                    age::shown(grace)
+                ))
+            }
             Ok(_) => {}
         }
     }
@@ -155,18 +149,19 @@ fn counts_json(name: &str, outcome: Result<&Counts, &String>) -> Value {
     line
 }
 
-fn check_json(Checked { name, outcome }: &Checked, unverified: &Unverified) -> Value {
+fn check_json(Checked { name, outcome }: &Checked) -> Value {
     let mut line = counts_json(name, outcome.as_ref().map(|outcome| &outcome.counts));
     let found = outcome.iter().flat_map(|outcome| &outcome.named).map(|found| {
         json!({
             "kind": found.kind.word(), "key": found.key, "event_id": found.event_id(),
-            "place": found.place.map(Place::word), "detail": found.detail, "overdue": is_overdue(found),
+            "place": found.place.map(Place::word), "detail": found.detail, "overdue": found.is_overdue(),
         })
     });
     line["discrepancies"] = found.take(NAMED_MAX as usize).collect();
-    line["not_verified"] = outcome.as_ref().err().cloned().or_else(|| unverified.reason()).into();
-    line["unmatched"] = outcome.is_ok().then_some(unverified.unmatched).into();
-    let unmatched = unverified.unmatched_events.iter();
+    line["not_verified"] =
+        outcome.as_ref().map_or_else(|failure| Some(failure.clone()), |it| it.unverified.reason()).into();
+    line["unmatched"] = outcome.as_ref().ok().map(|it| it.unverified.unmatched).into();
+    let unmatched = outcome.iter().flat_map(|it| &it.unverified.unmatched_events);
     line["unmatched_events"] =
         unmatched.map(|(id, event_type)| json!({ "event_id": id, "event_type": event_type })).collect();
     line

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::outbox::{Clock, ConsumerView, SentReader};
 use super::stored::Stored;
-use crate::reconcile::outcome::{Basis, Checked, Discrepancy, Outcome, Unverified};
+use crate::reconcile::outcome::{Basis, Checked, Discrepancy, Outcome};
 use crate::reconcile::records::{EVENTS_MAX, KEEPS_NO_RECORDS, Recipient};
 use crate::reconcile::repair::REPAIRS_MAX;
 use crate::reconcile::{Reconciler, effects, foreign};
@@ -144,10 +144,9 @@ pub async fn check_reported(run: &Reconciler<'_>, home: &Database) -> Vec<Checke
 
 async fn list_reported(run: &Reconciler<'_>, home: &Database, check: &str) -> anyhow::Result<Outcome> {
     let mut outcome = Outcome::default();
-    let mut unverified = Unverified::default();
     for recipient in run.recipients.iter().filter(|recipient| recipient.check == check) {
         if !recipient.keeps_records() {
-            unverified.add_reason(KEEPS_NO_RECORDS.into());
+            outcome.unverified.add_reason(KEEPS_NO_RECORDS.into());
             continue;
         }
         let (entry, stored) = Stored::read(home, &recipient.name).await?;
@@ -159,10 +158,9 @@ async fn list_reported(run: &Reconciler<'_>, home: &Database, check: &str) -> an
         // The left side of a consumer's check is its events.
         outcome.counts.left += report.missing + report.overdue;
         if let Some(reason) = report.reason {
-            unverified.add_reason(reason);
+            outcome.unverified.add_reason(reason);
         }
     }
-    run.keep_unverified(check, unverified);
     Ok(outcome)
 }
 

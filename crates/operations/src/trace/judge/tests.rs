@@ -7,7 +7,6 @@ use consign_store::trace::TracedParked;
 
 use super::*;
 use crate::places::QueryError;
-use crate::trace::links::LinkedReport;
 use crate::trace::report::Report;
 
 const HERE: &str = "points-award";
@@ -50,10 +49,10 @@ fn attempt(outcome: &str, detail: Option<&str>) -> TracedAttempt {
 
 /// Runs `judge`, and returns the evidence of each line, the reason of each gap, and the report.
 fn judged(judge: impl FnOnce(&mut TraceLines<'_>)) -> (Vec<Evidence>, Vec<Reason>, Report) {
-    let mut report = LinkedReport::default();
+    let mut report = Report::default();
     judge(&mut TraceLines::of("e-1", &mut report));
     let evidence = report.facts.iter().map(|fact| fact.evidence).collect();
-    (evidence, report.unknown.iter().map(|gap| gap.reason).collect(), report.report)
+    (evidence, report.unknown.iter().map(|gap| gap.reason).collect(), report)
 }
 
 /// Input: status, attempt count and attempt log. Expected: evidence, gap reasons and copies.
