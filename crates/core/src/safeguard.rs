@@ -8,151 +8,188 @@
 //! other build, `is_disabled_by_test` is the constant `false`. To learn what the product does, read each call as
 //! `false`, and skip the code under `#[cfg(feature = "mutants")]`.
 //!
-//! Search for a variant to find the code of its rule. A new safeguard goes into `source/safeguard.rs` or
-//! `relay/http/safeguard.rs`, because a new variant of the public [`Safeguard`] would break its users' matches.
+//! Search for a variant to find the code of its rule.
+
+/// The part of the engines that has a safeguard. It selects the simulator's scenarios that must detect its absence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Area {
+    /// The relay and the consumer.
+    General,
+    /// The leader of a source table, the relay's part in its order and progress, and refusing routes.
+    Source,
+    /// The rules in the table of `relay/http.rs`, in its order.
+    Http,
+}
 
 macro_rules! safeguards {
-    ($($safeguard:ident $name:literal $meaning:literal,)+) => {
-        /// A safety check in the relay or consumer engine.
+    ($($area:ident { $($safeguard:ident $name:literal $meaning:literal,)+ })+) => {
+        /// A safety check in an engine.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Safeguard {
-            $(#[doc = $meaning] $safeguard,)+
+            $($(#[doc = $meaning] $safeguard,)+)+
         }
 
         impl Safeguard {
             /// All safeguards.
-            pub const ALL: &[Self] = &[$(Self::$safeguard,)+];
+            pub const ALL: &[Self] = &[$($(Self::$safeguard,)+)+];
 
             /// Returns the safeguard's id, such as `lease-budget`.
             pub const fn name(self) -> &'static str {
-                match self { $(Self::$safeguard => $name,)+ }
+                match self { $($(Self::$safeguard => $name,)+)+ }
             }
 
-            /// Returns the rule that the safeguard enforces, as a sentence.
-            pub const fn meaning(self) -> &'static str {
-                match self { $(Self::$safeguard => $meaning,)+ }
-            }
-        }
-    };
-}
-
-/// Defines a list of safeguards that is not part of the API, with its own switch.
-macro_rules! internal_safeguards {
-    ($(#[$doc:meta])* $list:ident: $($safeguard:ident $name:literal $meaning:literal,)+) => {
-        $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum $list {
-            $(#[doc = $meaning] $safeguard,)+
-        }
-
-        #[cfg(feature = "mutants")]
-        thread_local! {
-            static REMOVED: std::cell::Cell<Option<$list>> = const { std::cell::Cell::new(None) };
-        }
-
-        impl $list {
-            /// All safeguards.
-            pub const ALL: &[Self] = &[$(Self::$safeguard,)+];
-
-            /// Returns the safeguard's id, such as `source-horizon`.
-            pub const fn name(self) -> &'static str {
-                match self { $(Self::$safeguard => $name,)+ }
-            }
-
-            /// Disables a safeguard on this thread. `None` enables all safeguards again.
-            #[cfg(feature = "mutants")]
-            pub fn remove(safeguard: Option<Self>) {
-                REMOVED.set(safeguard);
-            }
-
-            #[cfg(feature = "mutants")]
-            pub(crate) fn is_disabled_by_test(self) -> bool {
-                REMOVED.get() == Some(self)
-            }
-
-            #[cfg(not(feature = "mutants"))]
-            #[inline]
-            pub(crate) const fn is_disabled_by_test(self) -> bool {
-                false
+            /// Returns the part of the engines that has the safeguard.
+            pub const fn area(self) -> Area {
+                match self { $($(Self::$safeguard)|+ => Area::$area,)+ }
             }
         }
     };
 }
-pub(crate) use internal_safeguards;
 
 safeguards! {
-    LeaseBudget "lease-budget" "A row is not published when too little of its lease is left.",
-    DeadlineInLease "deadline-in-lease" "A publish times out before its lease expires.",
-    FreshToken "fresh-token" "Every claim has a new lease token.",
-    UnknownIsNotSent "unknown-is-not-sent" "A row becomes SENT only after a confirmation, never after a timeout.",
-    RefusalRefunds "refusal-refunds" "A failure of the destination does not count as an attempt.",
-    OutageIsNoFault "outage-is-no-fault" "A timeout counts against a row only if the destination confirmed others, or the row was alone.",
-    ChannelDeathBlamesNobody "channel-death-blames-nobody" "Messages from a closed channel are retried one by one before a failure counts against any of them.",
-    MinimumAge "minimum-age" "A row below the minimum age is not dead-lettered, regardless of its attempts.",
-    BlameNeedsSuccess "blame-needs-success" "An event is dead-lettered only if it fails again after another event succeeded on its route.",
-    UntriedProbe "untried-probe" "Events that have not failed yet go to a provider before those that have, and probe its circuit.",
-    StrikeCounts "strike-counts" "A failed HTTP call counts as an attempt while other events succeed.",
-    StrikeNeedsSuccess "strike-needs-success" "A failed HTTP call counts only if another event succeeded since the previous failure.",
-    RepeatedStrikes "repeated-strikes" "An HTTP event is dead-lettered only after several failures with successes between them.",
-    DeclineIsFinal "decline-is-final" "A provider's explicit rejection dead-letters the event without evidence from other events.",
-    RetryPause "retry-pause" "Every retry has a delay.",
-    OneClaim "one-claim-at-a-time" "A relay runs one claim at a time.",
-    RoomBeforeClaim "room-before-claim" "A relay claims only as many rows as it has capacity for.",
-    NoClaimWhileUnsettled "no-claim-while-unsettled" "A relay does not claim while it cannot record results.",
-    NoClaimInDrain "no-claim-in-drain" "A relay does not claim during shutdown.",
-    Window "window" "The number of in-flight publishes per destination is limited.",
-    WindowBytes "window-bytes" "The in-flight bytes per destination are limited.",
-    Unavailable "unavailable" "Nothing is published to a destination that is known to be unavailable.",
-    AwayGoesBack "away-goes-back" "Rows for an unavailable destination are released, to free capacity for other rows.",
-    OneProbe "one-probe" "An open circuit lets one message through.",
-    QuarantineOneByOne "quarantine-one-by-one" "Messages from a closed channel are published one at a time.",
-    SuspectAlone "suspect-alone" "A row whose lease expired twice is published alone.",
-    OneSettle "one-settle-at-a-time" "A relay writes one batch of results at a time.",
-    SettleAgain "settle-again" "A failed write of results is retried.",
-    RepeatIsKnown "repeat-is-known" "A write of results is marked as a retry after a COMMIT with an unknown outcome.",
-    Chain "chain" "The events of an aggregate are published one after the other.",
-    ChainGoesBack "chain-goes-back" "When an event is retried, the later events of its aggregate are released too.",
-    ChainStopsAtLoss "chain-stops-at-loss" "When another relay takes over an event, the later events of its aggregate are released.",
-    ChainStopsAtDead "chain-stops-at-dead" "Events behind a DEAD event wait for an operator.",
-    DrainReleases "drain-releases" "A relay releases its unpublished rows during shutdown.",
-    SweepCap "sweep-cap" "A sweep dead-letters a row only after its last attempt.",
-    Handover "handover" "A relay stands by while another one offers a route that it lacks.",
-    HandoverTurns "handover-turns" "Relays that each lack a route of the other take turns.",
-    FirstClaims "first-claims" "After a leader crashes, its successor claims the first rows and marks them as possible duplicates.",
-    HeldIsNotRead "held-is-not-read" "A leader does not read a row that it already holds.",
-    DoubtAge "doubt-age" "An in-doubt call is retried only while the provider still deduplicates its idempotency key.",
-    SettledLookup "settled-lookup" "An empty lookup counts only after the provider has had time to finish the last call.",
-    DoubtOutlivesRefusal "doubt-outlives-refusal" "A rejected retry does not resolve an earlier in-doubt call.",
-    CommitBeforeAck "commit-before-ack" "A delivery is acknowledged only after its COMMIT succeeded.",
-    UnknownIsNotCommitted "unknown-is-not-committed" "A COMMIT with an unknown outcome does not count as successful.",
-    RollbackIsNotCommitted "rollback-is-not-committed" "A COMMIT that was rolled back does not count as successful.",
-    MarkerInTransaction "marker-in-transaction" "The deduplication record is written in the same transaction as the business change.",
-    TakenRollsBack "taken-rolls-back" "A transaction that contains a duplicate key is rolled back completely.",
-    RefusalRollsBack "refusal-rolls-back" "A transaction that contains a failed delivery is rolled back completely.",
-    CopiesInTurn "copies-in-turn" "Duplicates within a batch are processed one after the other.",
-    ConflictIsRecorded "conflict-is-recorded" "The same key with different content is recorded as a conflict.",
-    ConflictRecordCommitted "conflict-record-committed" "A conflict counts as recorded only after its record is committed.",
-    NewerVersion "newer-version" "A version that is not newer changes nothing.",
-    NextVersion "next-version" "A version that arrives too early waits for the previous version.",
-    ProgressIsSaved "progress-is-saved" "An aggregate's version is stored together with the business change.",
-    HintIsChecked "hint-is-checked" "A hit in the duplicate filter is verified in the database.",
-    FilterHearsCommits "filter-hears-commits" "Only committed operations are added to the duplicate filter.",
-    AckByDelivery "ack-by-delivery" "A failed delivery is not acknowledged with the rest of its batch.",
-    ParkCommitted "park-committed" "A delivery counts as parked only after its row is committed.",
-    DeadRecordCommitted "dead-record-committed" "A delivery counts as dead-lettered only after its record is committed.",
-    DeadLetterProof "dead-letter-proof" "A dead letter counts as published only after a confirmation.",
-    LastAttempt "last-attempt" "A delivery that fails too often is dead-lettered.",
-    OthersSucceed "others-succeed" "A failed delivery is dead-lettered only after another delivery was applied.",
-    OnlyRefusalsCount "only-refusals-count" "A redelivery counts as an attempt only if the handler failed.",
-    GapEnds "gap-ends" "The wait for a missing version has a timeout.",
-    StatementErrorIsIsolated "statement-error-is-isolated" "An error that looks like an outage, and fails only a handler's statement, is retried for that delivery alone.",
-    OutageNeedsLaterSuccess "outage-needs-later-success" "An error that looks like an outage counts against a delivery only after another one was applied later.",
-    PurgeCutoff "purge-cutoff" "An event without a marker that is older than the cut-off of a purge is not applied.",
-    FinishedPrefix "finished-prefix" "A committed offset never passes an unfinished record.",
-    AssignmentFence "assignment-fence" "A receipt from an earlier assignment of its partition changes nothing.",
-    RetryFromMemory "retry-from-memory" "A record that is returned to a log is handed out again.",
-    UnfinishedLimit "unfinished-limit" "The number and size of a log's unfinished records are limited.",
-    CommitAgain "commit-again" "A failed commit of offsets is repeated.",
+    General {
+        LeaseBudget "lease-budget" "A row is not published when too little of its lease is left.",
+        DeadlineInLease "deadline-in-lease" "A publish times out before its lease expires.",
+        FreshToken "fresh-token" "Every claim has a new lease token.",
+        UnknownIsNotSent "unknown-is-not-sent" "A row becomes SENT only after a confirmation, never after a timeout.",
+        RefusalRefunds "refusal-refunds" "A failure of the destination does not count as an attempt.",
+        OutageIsNoFault "outage-is-no-fault" "A timeout counts against a row only if the destination confirmed others, or the row was alone.",
+        ChannelDeathBlamesNobody "channel-death-blames-nobody" "Messages from a closed channel are retried one by one before a failure counts against any of them.",
+        MinimumAge "minimum-age" "A row below the minimum age is not dead-lettered, regardless of its attempts.",
+        BlameNeedsSuccess "blame-needs-success" "An event is dead-lettered only if it fails again after another event succeeded on its route.",
+        UntriedProbe "untried-probe" "Events that have not failed yet go to a provider before those that have, and probe its circuit.",
+        StrikeCounts "strike-counts" "A failed HTTP call counts as an attempt while other events succeed.",
+        StrikeNeedsSuccess "strike-needs-success" "A failed HTTP call counts only if another event succeeded since the previous failure.",
+        RepeatedStrikes "repeated-strikes" "An HTTP event is dead-lettered only after several failures with successes between them.",
+        DeclineIsFinal "decline-is-final" "A provider's explicit rejection dead-letters the event without evidence from other events.",
+        RetryPause "retry-pause" "Every retry has a delay.",
+        OneClaim "one-claim-at-a-time" "A relay runs one claim at a time.",
+        RoomBeforeClaim "room-before-claim" "A relay claims only as many rows as it has capacity for.",
+        NoClaimWhileUnsettled "no-claim-while-unsettled" "A relay does not claim while it cannot record results.",
+        NoClaimInDrain "no-claim-in-drain" "A relay does not claim during shutdown.",
+        Window "window" "The number of in-flight publishes per destination is limited.",
+        WindowBytes "window-bytes" "The in-flight bytes per destination are limited.",
+        Unavailable "unavailable" "Nothing is published to a destination that is known to be unavailable.",
+        AwayGoesBack "away-goes-back" "Rows for an unavailable destination are released, to free capacity for other rows.",
+        OneProbe "one-probe" "An open circuit lets one message through.",
+        QuarantineOneByOne "quarantine-one-by-one" "Messages from a closed channel are published one at a time.",
+        SuspectAlone "suspect-alone" "A row whose lease expired twice is published alone.",
+        OneSettle "one-settle-at-a-time" "A relay writes one batch of results at a time.",
+        SettleAgain "settle-again" "A failed write of results is retried.",
+        RepeatIsKnown "repeat-is-known" "A write of results is marked as a retry after a COMMIT with an unknown outcome.",
+        Chain "chain" "The events of an aggregate are published one after the other.",
+        ChainGoesBack "chain-goes-back" "When an event is retried, the later events of its aggregate are released too.",
+        ChainStopsAtLoss "chain-stops-at-loss" "When another relay takes over an event, the later events of its aggregate are released.",
+        ChainStopsAtDead "chain-stops-at-dead" "Events behind a DEAD event wait for an operator.",
+        DrainReleases "drain-releases" "A relay releases its unpublished rows during shutdown.",
+        SweepCap "sweep-cap" "A sweep dead-letters a row only after its last attempt.",
+        Handover "handover" "A relay stands by while another one offers a route that it lacks.",
+        HandoverTurns "handover-turns" "Relays that each lack a route of the other take turns.",
+        FirstClaims "first-claims" "After a leader crashes, its successor claims the first rows and marks them as possible duplicates.",
+        HeldIsNotRead "held-is-not-read" "A leader does not read a row that it already holds.",
+        DoubtAge "doubt-age" "An in-doubt call is retried only while the provider still deduplicates its idempotency key.",
+        SettledLookup "settled-lookup" "An empty lookup counts only after the provider has had time to finish the last call.",
+        DoubtOutlivesRefusal "doubt-outlives-refusal" "A rejected retry does not resolve an earlier in-doubt call.",
+        CommitBeforeAck "commit-before-ack" "A delivery is acknowledged only after its COMMIT succeeded.",
+        UnknownIsNotCommitted "unknown-is-not-committed" "A COMMIT with an unknown outcome does not count as successful.",
+        RollbackIsNotCommitted "rollback-is-not-committed" "A COMMIT that was rolled back does not count as successful.",
+        MarkerInTransaction "marker-in-transaction" "The deduplication record is written in the same transaction as the business change.",
+        TakenRollsBack "taken-rolls-back" "A transaction that contains a duplicate key is rolled back completely.",
+        RefusalRollsBack "refusal-rolls-back" "A transaction that contains a failed delivery is rolled back completely.",
+        CopiesInTurn "copies-in-turn" "Duplicates within a batch are processed one after the other.",
+        ConflictIsRecorded "conflict-is-recorded" "The same key with different content is recorded as a conflict.",
+        ConflictRecordCommitted "conflict-record-committed" "A conflict counts as recorded only after its record is committed.",
+        NewerVersion "newer-version" "A version that is not newer changes nothing.",
+        NextVersion "next-version" "A version that arrives too early waits for the previous version.",
+        ProgressIsSaved "progress-is-saved" "An aggregate's version is stored together with the business change.",
+        HintIsChecked "hint-is-checked" "A hit in the duplicate filter is verified in the database.",
+        FilterHearsCommits "filter-hears-commits" "Only committed operations are added to the duplicate filter.",
+        AckByDelivery "ack-by-delivery" "A failed delivery is not acknowledged with the rest of its batch.",
+        ParkCommitted "park-committed" "A delivery counts as parked only after its row is committed.",
+        DeadRecordCommitted "dead-record-committed" "A delivery counts as dead-lettered only after its record is committed.",
+        DeadLetterProof "dead-letter-proof" "A dead letter counts as published only after a confirmation.",
+        LastAttempt "last-attempt" "A delivery that fails too often is dead-lettered.",
+        OthersSucceed "others-succeed" "A failed delivery is dead-lettered only after another delivery was applied.",
+        OnlyRefusalsCount "only-refusals-count" "A redelivery counts as an attempt only if the handler failed.",
+        GapEnds "gap-ends" "The wait for a missing version has a timeout.",
+        StatementErrorIsIsolated "statement-error-is-isolated" "An error that looks like an outage, and fails only a handler's statement, is retried for that delivery alone.",
+        OutageNeedsLaterSuccess "outage-needs-later-success" "An error that looks like an outage counts against a delivery only after another one was applied later.",
+        PurgeCutoff "purge-cutoff" "An event without a marker that is older than the cut-off of a purge is not applied.",
+        FinishedPrefix "finished-prefix" "A committed offset never passes an unfinished record.",
+        AssignmentFence "assignment-fence" "A receipt from an earlier assignment of its partition changes nothing.",
+        RetryFromMemory "retry-from-memory" "A record that is returned to a log is handed out again.",
+        UnfinishedLimit "unfinished-limit" "The number and size of a log's unfinished records are limited.",
+        CommitAgain "commit-again" "A failed commit of offsets is repeated.",
+    }
+    Source {
+        Horizon "source-horizon" "In the default mode, a pass continues at its cursor only up to a horizon.",
+        RewindAwaitsSettles "source-rewind-awaits-settles" "The engine rewinds only after the leader knows all failed rows.",
+        RewindEndsPass "source-rewind-ends-pass" "After a rewind, the leader reads from the first pending row.",
+        StalledLane "source-stalled-lane" "The rows behind a returned row are returned too.",
+        OutageKeepsRows "source-outage-keeps-rows" "A row whose broker fails stays in its place.",
+        StallYields "source-stall-yields" "An event that keeps failing while others succeed goes to the retry table.",
+        BehindCopy "source-behind-copy" "In ordered mode, a row waits while its aggregate has an unsent event in the retry table.",
+        BehindRow "source-behind-row" "In ordered mode, a row waits behind a row that is scheduled, skipped or committed late.",
+        RowBeforeRetry "source-row-before-retry" "A copy is published only if its row is pending and due.",
+        CurrentContent "source-current-content" "A retry publishes the current content of its row.",
+        VanishedRow "source-vanished-row" "The copy of a deleted row becomes a dead letter.",
+        ReceiptsBeforePass "source-receipts-before-pass" "A pass begins only after all receipts are cleared.",
+        ReturnedRowFlag "source-returned-row-flag" "A returned row that may have been published is flagged as a duplicate.",
+        CrashRecovery "source-crash-recovery" "A row that keeps crashing the leader goes to the retry table.",
+        RefusalIsPerRoute "refusal-is-per-route" "A route's refusal does not open the destination's circuit.",
+        RoutePause "route-pause" "A route that has refused an event is paused.",
+        RouteWindow "route-window" "After its pause, a route gets one event at first.",
+        SetAside "refused-event-set-aside" "A single event that is refused again and again does not pause its route.",
+        PauseStallsLane "source-pause-stalls-lane" "A row of a paused route holds back only its own lane.",
+    }
+    Http {
+        DomainPerType "domain-per-type" "Each event type of pushes has its own circuits and evidence.",
+        FewestFirst "fewest-running-first" "The type with the fewest running calls goes next.",
+        LastSlot "last-slot" "The last slot is for a type without a running call.",
+        RetryGoesAhead "retry-goes-ahead" "One due retry goes ahead of the untried events.",
+        Predecessor "aggregate-predecessor" "No event passes a queued, untried one of its aggregate.",
+        StalledTypes "stalled-types" "No event waits for one of its aggregate whose type waits for a kept slot.",
+        SlotForNewEvents "slot-for-new-events" "The backlog and the retries leave one slot to new events.",
+        AggregatesTogether "aggregates-together" "A new event waits for the backlog of its aggregate.",
+        HangingRelease "hanging-release" "While an old event's call hangs, a long queue goes back to the table.",
+        WholeTimeout "whole-timeout" "A call starts only if its lease outlasts its timeout.",
+        Backlog "backlog-circuit" "The events that waited in an outage do not count against new events.",
+        EndpointPause "endpoint-pause" "A `Retry-After` pauses the destination if all types fail.",
+        Tolerance "tolerated-failures" "After a success, up to 100 failed first attempts open no circuit.",
+        HarmlessSearch "harmless-search" "In-doubt calls of the backlog are tolerated only if they can be retried.",
+        SingleRetryAfter "single-retry-after" "A provider that sends `Retry-After` for single events is not paused.",
+        FreshSuccess "fresh-success" "A strike needs a success after the latest failed first attempt of any event.",
+        Flapping "flapping" "A dead letter needs more strikes after another event has recovered.",
+        AgeBackoff "age-backoff" "The backoff grows with an event's age if no circuit slows the event down.",
+        QuickProbes "quick-probes" "A refused probe of the backlog does not lengthen the pause.",
+        RequestedProbe "requested-probe" "A row that an operator has made due is a probe at once.",
+        YoungestProbe "youngest-probe" "The youngest untried event is the probe.",
+        RetryRank "retry-rank" "Retries take turns as the probe.",
+        ArbitraryProbe "arbitrary-probe" "Every second probe of the backlog is an arbitrary row.",
+        YoungestReturns "youngest-returns" "The youngest row comes back from the table for each probe.",
+        AwaitedProbe "awaited-probe" "The probe waits for the best row to come back from the table.",
+        Postponement "postponement" "Rows wait in the table for a multiple of the outage so far.",
+        ResumeAllTypes "resume-all-types" "The first answer after an outage closes the circuits of all types.",
+        LimitedTypes "limited-types" "Any answer closes the circuits of a type with the user's own limit.",
+        WakeHold "wake-hold" "After an outage, calls pause until the waiting rows are back.",
+        OldestFirst "oldest-first" "The backlog goes oldest first.",
+        KeepsPlace "retry-keeps-place" "An event that has failed only in the outage keeps its place in the backlog.",
+        WakeAtStart "wake-at-start" "A new relay wakes the waiting rows.",
+        WakeAfterSuccess "wake-after-success" "The success of an event that has waited wakes the other waiting rows.",
+        Reversal "backlog-reversal" "A backlog whose oldest rows keep failing is sent youngest first.",
+        ReversalGrowth "reversal-growth" "Each reversal of a backlog lasts longer than the one before.",
+        ClaimAtPace "claim-at-pace" "A relay with one slow receiver claims only the rows that it can start.",
+        Surplus "surplus-schedule" "The surplus of a slow destination is postponed until there is time for it.",
+        SlowType "slow-type" "The events that their type cannot start within their lease are postponed.",
+        PausedSurplus "paused-surplus" "The backlog of a rate-limited type is spread over the following pauses.",
+        SurplusRecall "surplus-recall" "The surplus is recalled once there is room.",
+        HangingPace "hanging-pace" "A type whose calls all hang counts as slow.",
+        PaceExpires "pace-expires" "The pace of a type that has stopped succeeding is forgotten.",
+        KeptSlot "kept-slot" "A push that has timed out keeps its slot.",
+        RunningHandler "running-handler" "An event is not pushed while its push keeps a slot.",
+        LateRecall "late-recall" "A handler's success after the timeout recalls its row.",
+        ExtraSlot "extra-slot" "If all slots are kept, one extra slot serves the other types.",
+    }
 }
 
 impl Safeguard {

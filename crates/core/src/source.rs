@@ -35,7 +35,6 @@ pub(crate) mod pass;
 mod recovery;
 mod returned;
 mod row;
-mod safeguard;
 mod scan;
 mod settle;
 mod step;
@@ -56,7 +55,6 @@ pub use pacing::MEDIUM_BYTES;
 pub use pass::Read;
 pub use returned::Waiting;
 pub use row::{Cursor, OrderKey, Page, Row, RowKey};
-pub use safeguard::SourceSafeguard;
 pub use settle::{Action, Settling, Transfer, Write, Written};
 pub use step::{Answer, Step, StoredState};
 

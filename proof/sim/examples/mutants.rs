@@ -4,15 +4,15 @@
 
 use std::process::ExitCode;
 
-use consign_sim::mutants::{SEEDS_MAX, findings_json, findings_text, run_all_mutants};
+use consign_sim::mutants::{self, SEEDS_MAX};
 
 fn main() -> ExitCode {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let verdicts = run_all_mutants(SEEDS_MAX, threads);
+    let verdicts = mutants::run_mutants(SEEDS_MAX, threads);
     if std::env::args().any(|argument| argument == "--json") {
-        println!("{}", findings_json(&verdicts));
+        println!("{}", mutants::json(&verdicts));
     } else {
-        print!("{}", findings_text(&verdicts));
+        print!("{}", mutants::text(&verdicts));
     }
     if verdicts.iter().all(|verdict| verdict.caught.is_some()) {
         ExitCode::SUCCESS

@@ -15,11 +15,6 @@ macro_rules! store_guards {
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$guard => $name,)+ }
             }
-
-            /// Returns a sentence that states the rule the guard enforces.
-            pub const fn meaning(self) -> &'static str {
-                match self { $(Self::$guard => $meaning,)+ }
-            }
         }
     };
 }

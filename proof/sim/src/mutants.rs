@@ -4,9 +4,7 @@ use std::fmt::{self, Write as _};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use consign_core::relay::http::safeguard::HttpSafeguard;
-use consign_core::safeguard::{Safeguard, remove};
-use consign_core::source::SourceSafeguard;
+use consign_core::safeguard::{Area, Safeguard, remove};
 
 use crate::guard::StoreGuard;
 use crate::options::{Cut, Options};
@@ -31,40 +29,38 @@ const OF_PUSHES: [Safeguard; 8] = [
 ];
 
 /// A guard that can be disabled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mutant {
+#[derive(Clone, Copy, Debug)]
+enum Mutant {
     /// A guard in the production engines.
     Engine(Safeguard),
+    /// The same, if only the scenario of pushes runs.
+    Push(Safeguard),
     /// A guard in the SQL of the real stores, which is disabled in the simulated store.
     Store(StoreGuard),
 }
 
 impl Mutant {
-    pub fn all() -> Vec<Self> {
+    fn all() -> Vec<Self> {
         let engine = Safeguard::ALL.iter().copied().map(Self::Engine);
-        engine.chain(StoreGuard::ALL.iter().copied().map(Self::Store)).collect()
+        let store = StoreGuard::ALL.iter().copied().map(Self::Store);
+        engine.chain(store).chain(OF_PUSHES.map(Self::Push)).collect()
     }
 
     /// Returns the id of the guard, for example `lease-budget`.
-    pub const fn name(self) -> &'static str {
+    const fn name(self) -> &'static str {
         match self {
-            Self::Engine(safeguard) => safeguard.name(),
+            Self::Engine(safeguard) | Self::Push(safeguard) => safeguard.name(),
             Self::Store(guard) => guard.name(),
         }
     }
 
-    /// Returns a sentence that states the rule the guard enforces.
-    pub const fn meaning(self) -> &'static str {
+    const fn place(self) -> &'static str {
         match self {
-            Self::Engine(safeguard) => safeguard.meaning(),
-            Self::Store(guard) => guard.meaning(),
-        }
-    }
-
-    /// Returns where the guard is implemented: `engine` or `sql`.
-    pub const fn place(self) -> &'static str {
-        match self {
-            Self::Engine(_) => "engine",
+            Self::Engine(safeguard) => match safeguard.area() {
+                Area::General | Area::Source => "engine",
+                Area::Http => "http",
+            },
+            Self::Push(_) => "push",
             Self::Store(_) => "sql",
         }
     }
@@ -73,17 +69,8 @@ impl Mutant {
 /// The result for one mutant.
 #[derive(Clone, Copy, Debug)]
 pub struct Verdict {
-    pub mutant: Mutant,
+    mutant: Mutant,
     /// The number of seeds run and the violated invariant, or `None` if the mutant survived.
-    pub caught: Option<(u64, &'static str)>,
-}
-
-/// The result for a guard of any kind. [`Mutant`] is exhaustive, and so lacks the safeguards of source tables.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug)]
-pub struct Finding {
-    name: &'static str,
-    place: &'static str,
     pub caught: Option<(u64, &'static str)>,
     measurement: Option<Measurement>,
 }
@@ -102,41 +89,9 @@ impl fmt::Display for Measurement {
     }
 }
 
-impl From<&Verdict> for Finding {
-    fn from(verdict: &Verdict) -> Self {
-        Self {
-            name: verdict.mutant.name(),
-            place: verdict.mutant.place(),
-            caught: verdict.caught,
-            measurement: None,
-        }
-    }
-}
-
 /// Runs each mutant until an invariant is violated, for at most `seeds` seeds.
 pub fn run_mutants(seeds: u64, threads: usize) -> Vec<Verdict> {
     map_in_parallel(&Mutant::all(), threads, |mutant| run_mutant(*mutant, seeds))
-}
-
-/// Like [`run_mutants`], and also disables each safeguard of source tables and of the HTTP policy, and some safeguards for pushes alone.
-#[doc(hidden)]
-pub fn run_all_mutants(seeds: u64, threads: usize) -> Vec<Finding> {
-    let mut findings: Vec<Finding> = run_mutants(seeds, threads).iter().map(Finding::from).collect();
-    findings.extend(map_in_parallel(SourceSafeguard::ALL, threads, |safeguard| {
-        SourceSafeguard::remove(Some(*safeguard));
-        let caught = first_violation(seeds, None, Options::has_source_table, World::run_without_pushes);
-        SourceSafeguard::remove(None);
-        Finding { name: safeguard.name(), place: "engine", caught, measurement: None }
-    }));
-    findings
-        .extend(map_in_parallel(HttpSafeguard::ALL, threads, |safeguard| run_http_mutant(*safeguard, seeds)));
-    findings.extend(map_in_parallel(&OF_PUSHES, threads, |safeguard| {
-        remove(Some(*safeguard));
-        let caught = first_violation(seeds, None, |_| true, World::run_pushes);
-        remove(None);
-        Finding { name: safeguard.name(), place: "push", caught, measurement: None }
-    }));
-    findings
 }
 
 fn map_in_parallel<T: Sync, R: Send>(items: &[T], threads: usize, run: impl Fn(&T) -> R + Sync) -> Vec<R> {
@@ -157,35 +112,44 @@ fn map_in_parallel<T: Sync, R: Send>(items: &[T], threads: usize, run: impl Fn(&
 }
 
 fn run_mutant(mutant: Mutant, seeds: u64) -> Verdict {
-    let missing = match mutant {
-        Mutant::Engine(safeguard) => {
-            remove(Some(safeguard));
-            None
-        }
-        Mutant::Store(guard) => Some(guard),
-    };
     // Pushes would detect some mutants first, and so hide a gap in the other scenarios.
-    let caught = first_violation(seeds, missing, |_| true, World::run_without_pushes);
-    remove(None);
-    Verdict { mutant, caught }
+    let caught = match mutant {
+        Mutant::Store(guard) => first_violation(seeds, Some(guard), |_| true, World::run_without_pushes),
+        Mutant::Push(rule) => without(rule, || first_violation(seeds, None, |_| true, World::run_pushes)),
+        Mutant::Engine(rule) => {
+            if let Some(script) = Script::all().find(|script| script.rule == rule) {
+                return run_script(script);
+            }
+            without(rule, || match rule.area() {
+                Area::General => first_violation(seeds, None, |_| true, World::run_without_pushes),
+                Area::Source => {
+                    first_violation(seeds, None, Options::has_source_table, World::run_without_pushes)
+                }
+                Area::Http => first_violation(seeds, None, |_| true, World::run_http),
+            })
+        }
+    };
+    Verdict { mutant, caught, measurement: None }
 }
 
-/// Runs the script of a rule without that rule, or random seeds if it has no script.
-fn run_http_mutant(rule: HttpSafeguard, seeds: u64) -> Finding {
-    let mut finding = Finding { name: rule.name(), place: "http", caught: None, measurement: None };
-    let script = Script::all().find(|script| script.rule == rule).map(|script| (script, script.measure()));
+/// Measures a script with its rule and without it. Only the second result may exceed the script's limit.
+fn run_script(script: &Script) -> Verdict {
+    let with_rule = script.measure();
+    let without_rule = without(script.rule, || script.measure());
 
-    HttpSafeguard::remove(Some(rule));
-    if let Some((script, with_rule)) = script {
-        let without_rule = script.measure();
-        let is_caught = with_rule <= script.limit && script.limit < without_rule;
-        finding.caught = is_caught.then_some((scripted::SEEDS, "P11"));
-        finding.measurement = Some(Measurement { with_rule, without_rule, unit: script.unit });
-    } else {
-        finding.caught = first_violation(seeds, None, |_| true, World::run_http);
+    let is_caught = with_rule <= script.limit && script.limit < without_rule;
+    Verdict {
+        mutant: Mutant::Engine(script.rule),
+        caught: is_caught.then_some((scripted::SEEDS, "P11")),
+        measurement: Some(Measurement { with_rule, without_rule, unit: script.unit }),
     }
-    HttpSafeguard::remove(None);
-    finding
+}
+
+fn without<T>(rule: Safeguard, run: impl FnOnce() -> T) -> T {
+    remove(Some(rule));
+    let result = run();
+    remove(None);
+    result
 }
 
 /// Returns the number of seeds up to the first violation, and its invariant. It runs only the relevant seeds.
@@ -205,14 +169,9 @@ fn first_violation(
 
 /// Formats the results as JSON.
 pub fn json(verdicts: &[Verdict]) -> String {
-    findings_json(&verdicts.iter().map(Finding::from).collect::<Vec<_>>())
-}
-
-#[doc(hidden)]
-pub fn findings_json(verdicts: &[Finding]) -> String {
     let caught = verdicts.iter().filter(|verdict| verdict.caught.is_some()).count();
     let mutants = verdicts.iter().map(|verdict| {
-        let Finding { name, place, .. } = verdict;
+        let (name, place) = (verdict.mutant.name(), verdict.mutant.place());
         let (seeds, invariant) = match verdict.caught {
             Some((seeds, invariant)) => (seeds.to_string(), quoted(invariant)),
             None => ("null".into(), "null".into()),
@@ -227,11 +186,6 @@ pub fn findings_json(verdicts: &[Finding]) -> String {
 
 /// Formats the results as a table.
 pub fn text(verdicts: &[Verdict]) -> String {
-    findings_text(&verdicts.iter().map(Finding::from).collect::<Vec<_>>())
-}
-
-#[doc(hidden)]
-pub fn findings_text(verdicts: &[Finding]) -> String {
     let mut text = format!("{:<28}  {:<6}  {:<12}  violated\n", "disabled guard", "place", "caught after");
     for verdict in verdicts {
         let (seeds, invariant) = match verdict.caught {
@@ -239,7 +193,7 @@ pub fn findings_text(verdicts: &[Finding]) -> String {
             Some((seeds, invariant)) => (format!("{seeds} seeds"), invariant),
             None => ("never".into(), "nothing"),
         };
-        let Finding { name, place, .. } = verdict;
+        let (name, place) = (verdict.mutant.name(), verdict.mutant.place());
         let measured = verdict.measurement.map(|it| format!(": {it}")).unwrap_or_default();
         let _ = writeln!(text, "{name:<28}  {place:<6}  {seeds:<12}  {invariant}{measured}");
     }

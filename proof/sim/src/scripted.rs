@@ -12,13 +12,13 @@ mod search;
 mod slow_receivers;
 mod system;
 
-use consign_core::relay::http::safeguard::HttpSafeguard;
+use consign_core::safeguard::Safeguard;
 
 /// The number of seeds with which a script runs.
 pub(crate) const SEEDS: u64 = 4;
 
 pub(crate) struct Script {
-    pub rule: HttpSafeguard,
+    pub rule: Safeguard,
     /// Runs the script with a seed, and returns its measurement.
     run: fn(u64) -> u64,
     pub limit: u64,

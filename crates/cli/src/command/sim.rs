@@ -113,10 +113,10 @@ fn replay_seed(seed: u64, all: bool) -> anyhow::Result<Exit> {
 
 #[cfg(feature = "mutants")]
 fn run_mutants(threads: usize, json: bool) -> anyhow::Result<Exit> {
-    use consign_sim::mutants::{SEEDS_MAX, findings_json, findings_text, run_all_mutants};
+    use consign_sim::mutants::{self, SEEDS_MAX};
 
-    let verdicts = run_all_mutants(SEEDS_MAX, threads);
-    output::print(if json { findings_json(&verdicts) + "\n" } else { findings_text(&verdicts) })?;
+    let verdicts = mutants::run_mutants(SEEDS_MAX, threads);
+    output::print(if json { mutants::json(&verdicts) + "\n" } else { mutants::text(&verdicts) })?;
     let caught = verdicts.iter().all(|verdict| verdict.caught.is_some());
     Ok(if caught { Exit::Fine } else { Exit::Failed })
 }

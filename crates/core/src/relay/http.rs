@@ -33,7 +33,6 @@ mod evidence;
 mod judge;
 pub mod kept;
 mod queue;
-pub mod safeguard;
 mod schedule;
 mod state;
 mod throughput;

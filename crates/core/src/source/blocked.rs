@@ -23,8 +23,8 @@ use crate::event::Event;
 use crate::time::Monotonic;
 
 use super::row::{Cursor, OrderKey, Row, RowKey};
-use super::safeguard::SourceSafeguard;
 use super::{LISTED_MAX, Table};
+use crate::safeguard::Safeguard;
 
 /// The most rows of one aggregate that the engine holds, so that a busy aggregate leaves room for the others.
 const CHAIN_MAX: usize = 250;
@@ -81,7 +81,7 @@ impl Blockers {
     /// Returns the ids of the rows that follow a pending row which is not among `rows`. If A1, A2 and A3 are
     /// pending and the page has A1 and A3, then A2 is a *gap*, and A3 would overtake it.
     fn overtaking(&self, rows: &[Row]) -> HashSet<Arc<str>> {
-        if self.pending.is_empty() || SourceSafeguard::BehindRow.is_disabled_by_test() {
+        if self.pending.is_empty() || Safeguard::BehindRow.is_disabled_by_test() {
             return HashSet::new();
         }
         let in_page: HashSet<_> = rows.iter().map(|row| (&row.key.id, row.key.aggregate.as_ref())).collect();
@@ -257,7 +257,7 @@ impl Aggregates {
             } else if joins_retry_table {
                 admitted.enqueued.push(row);
             } else if let Some(name) =
-                name.filter(|_| retry_state.is_some() && !SourceSafeguard::BehindCopy.is_disabled_by_test())
+                name.filter(|_| retry_state.is_some() && !Safeguard::BehindCopy.is_disabled_by_test())
             {
                 self.behind_copies.insert(name, Arc::clone(&aggregate));
                 newly_blocked.insert(aggregate, recheck);

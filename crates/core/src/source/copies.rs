@@ -32,7 +32,7 @@ use crate::time::Monotonic;
 
 use super::SourceLeader;
 use super::blocked::{AggregateName, aggregate_name};
-use super::safeguard::SourceSafeguard;
+use crate::safeguard::Safeguard;
 
 /// The longest delay of a copy whose row may change again at any time.
 const RECHECK_DELAY: Duration = Duration::from_secs(10);
@@ -221,8 +221,8 @@ fn judge(facts: &CopyFacts, is_out_of_place: bool) -> CopyDecision {
         );
     }
     match (facts.origin, facts.row) {
-        _ if SourceSafeguard::RowBeforeRetry.is_disabled_by_test() => CopyDecision::Publish,
-        (_, RowState::Gone) if SourceSafeguard::VanishedRow.is_disabled_by_test() => CopyDecision::Withdraw,
+        _ if Safeguard::RowBeforeRetry.is_disabled_by_test() => CopyDecision::Publish,
+        (_, RowState::Gone) if Safeguard::VanishedRow.is_disabled_by_test() => CopyDecision::Withdraw,
         (CopyOrigin::Leader, RowState::Due | RowState::Scheduled(_)) if is_out_of_place => {
             CopyDecision::Withdraw
         }
@@ -331,7 +331,7 @@ impl SourceLeader {
     ) -> Claim {
         let mut checksum = None;
         if let Some((current, Ok(mut event))) =
-            edit.filter(|_| !SourceSafeguard::CurrentContent.is_disabled_by_test())
+            edit.filter(|_| !Safeguard::CurrentContent.is_disabled_by_test())
         {
             // In ordered mode, the claim has its place among the events of the copy's aggregate. If the row now has
             // another aggregate, it stays pending, and is published again in its place there.

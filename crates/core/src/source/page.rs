@@ -30,11 +30,11 @@ use super::Sequence;
 use super::blocked::{AdmittedRows, Blockers, RowSearch, UnfinishedRetries};
 use super::pass::{PassPhase, Read};
 use super::row::{Cursor, OrderKey, Page, Row};
-use super::safeguard::SourceSafeguard;
 use super::scan::SourceScan;
 use super::settle::Transfer;
 use super::step::Step;
 use super::term::HeldSourceRow;
+use crate::safeguard::Safeguard;
 
 /// The page of the claim in progress.
 #[derive(Debug, Default)]
@@ -197,7 +197,7 @@ impl SourceScan<'_> {
         let earlier_attempt = term.duplicates.take_attempt(&key.id);
         let is_possible_duplicate = term.duplicates.includes_all_rows()
             || key.aggregate.as_ref().is_some_and(|it| term.aggregates.maybe_published.contains(it))
-            || (earlier_attempt.is_some() && !SourceSafeguard::ReturnedRowFlag.is_disabled_by_test());
+            || (earlier_attempt.is_some() && !Safeguard::ReturnedRowFlag.is_disabled_by_test());
         // A row may have been skipped because it could not be marked after its publish.
         let was_skipped = key.tries > 0;
         if is_possible_duplicate || was_skipped {

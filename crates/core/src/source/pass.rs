@@ -19,8 +19,9 @@ use std::time::Duration;
 
 use crate::time::Monotonic;
 
+use super::Sequence;
 use super::row::{Cursor, OrderKey, Page};
-use super::{Sequence, SourceSafeguard};
+use crate::safeguard::Safeguard;
 
 /// A pass ends after this time or number of events, which bounds the wait of a row that committed behind its cursor.
 const DURATION_MAX: Duration = Duration::from_secs(30);
@@ -121,7 +122,7 @@ impl<C: Default, H: Default> Pass<C, H> {
             Sequence::Serial => self.horizon.is_some(),
             Sequence::PerAggregate => is_ordered_mode,
         };
-        keeps_order || SourceSafeguard::Horizon.is_disabled_by_test()
+        keeps_order || Safeguard::Horizon.is_disabled_by_test()
     }
 
     /// [`Self::keeps_order`] for a sequence that the database assigns, in any mode.

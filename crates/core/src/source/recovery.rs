@@ -16,7 +16,7 @@
 
 use super::Sequence;
 use super::handover::Handover;
-use super::safeguard::SourceSafeguard;
+use crate::safeguard::Safeguard;
 
 /// The most rows that a leader holds after two crashes in a row.
 const SUSPECTS_MAX: usize = 64;
@@ -40,7 +40,7 @@ impl CrashSearch {
 
     /// `held_max` is the most rows that a crashed leader can have held.
     pub(super) fn after(handover: Handover, sequence: Sequence, held_max: usize) -> Self {
-        if SourceSafeguard::CrashRecovery.is_disabled_by_test() {
+        if Safeguard::CrashRecovery.is_disabled_by_test() {
             return Self::Done;
         }
         match sequence {

@@ -22,11 +22,11 @@ use crate::time::Monotonic;
 use super::leftovers::Receipts;
 use super::page::CurrentPage;
 use super::pass::Read;
-use super::safeguard::SourceSafeguard;
 use super::step::Step;
 use super::term::LeaderTerm;
 use super::turns::{Turns, await_settles, claim_again};
 use super::{LISTED_MAX, Sequence, Table};
+use crate::safeguard::Safeguard;
 
 /// A pass ends early for an aggregate that is no longer blocked, but only after this many events. Otherwise it might
 /// never get past the rows that are still blocked.
@@ -52,7 +52,7 @@ impl SourceScan<'_> {
         term.expire(now);
         // The engine rewinds when it wants the rows again that it has returned unsent.
         if term.returned.clear_if_rewound(self.request.rewinds) {
-            if !SourceSafeguard::RewindEndsPass.is_disabled_by_test() {
+            if !Safeguard::RewindEndsPass.is_disabled_by_test() {
                 term.pass.rewind();
             }
             term.pacing.next_read = now;
@@ -82,7 +82,7 @@ impl SourceScan<'_> {
         }
         match self.term.receipts {
             Receipts::Cleared => self.begin_pass(),
-            _ if SourceSafeguard::ReceiptsBeforePass.is_disabled_by_test() => self.begin_pass(),
+            _ if Safeguard::ReceiptsBeforePass.is_disabled_by_test() => self.begin_pass(),
             Receipts::Written => Step::ClearReceipts,
             // No further receipt begins, now that the pass is over.
             Receipts::BeingWritten => self.finish(await_settles()),

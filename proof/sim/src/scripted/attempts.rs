@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::relay::http::safeguard::HttpSafeguard as Rule;
+use consign_core::safeguard::Safeguard as Rule;
 
 use crate::draw::Seeded;
 use crate::options::millis;

@@ -1,6 +1,6 @@
 //! Scripts for the rules that let rows wait during an outage, and resume them in order.
 
-use consign_core::relay::http::safeguard::HttpSafeguard as Rule;
+use consign_core::safeguard::Safeguard as Rule;
 
 use crate::options::millis;
 

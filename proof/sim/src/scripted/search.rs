@@ -1,6 +1,6 @@
 //! Scripts for the rules that find healthy events among many failing ones.
 
-use consign_core::relay::http::safeguard::HttpSafeguard as Rule;
+use consign_core::safeguard::Safeguard as Rule;
 
 use super::Script;
 use super::answers::{fail, failing_bad_events, hang, minutes, seconds};

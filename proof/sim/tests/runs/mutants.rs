@@ -1,12 +1,12 @@
 //! Checks that disabling any one guard violates an invariant.
 
-use consign_sim::mutants::{SEEDS_MAX, findings_text, run_all_mutants};
+use consign_sim::mutants::{self, SEEDS_MAX};
 
 #[test]
 fn every_disabled_guard_is_detected_within_ten_thousand_seeds() {
-    let verdicts = run_all_mutants(SEEDS_MAX, 2);
+    let verdicts = mutants::run_mutants(SEEDS_MAX, 2);
 
-    println!("{}", findings_text(&verdicts));
+    println!("{}", mutants::text(&verdicts));
     let alive: Vec<_> = verdicts.iter().filter(|verdict| verdict.caught.is_none()).collect();
     assert!(alive.is_empty(), "{alive:?}");
 }

@@ -26,7 +26,6 @@ use crate::retry::UnroutablePolicy;
 use crate::route::DestinationName;
 use crate::safeguard::Safeguard;
 use crate::settle::{ReleaseCause, Transition};
-use crate::source::SourceSafeguard;
 use crate::time::{Monotonic, RandomSource};
 
 use super::BrokerPolicy;
@@ -99,7 +98,7 @@ impl<D: RandomSource> Relay<D> {
                 self.totals.refused += 1;
                 match extent {
                     Extent::Partition => self.wait_for_partition(now, publish, name, reason),
-                    Extent::Route if !SourceSafeguard::RefusalIsPerRoute.is_disabled_by_test() => {
+                    Extent::Route if !Safeguard::RefusalIsPerRoute.is_disabled_by_test() => {
                         self.wait_for_route(now, publish, name);
                     }
                     Extent::Route | Extent::Destination => {

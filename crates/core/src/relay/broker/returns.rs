@@ -19,8 +19,8 @@ use crate::relay::destination::{DestinationState, InFlight};
 use crate::relay::failures::circuit::Admission;
 use crate::relay::{Order, Relay};
 use crate::route::{DestinationName, Route};
+use crate::safeguard::Safeguard;
 use crate::settle::{ReleaseCause, Settlement, Trial};
-use crate::source::SourceSafeguard;
 use crate::time::{Monotonic, RandomSource};
 
 use super::BrokerPolicy;
@@ -50,7 +50,7 @@ impl<D: RandomSource> Relay<D> {
     pub(super) fn keeps_place(&self, now: Monotonic, name: &DestinationName, event: &Event) -> bool {
         self.settings.order == Order::Competing
             && !self.destinations[name].policy.broker().stall.yields(now, event)
-            && !SourceSafeguard::OutageKeepsRows.is_disabled_by_test()
+            && !Safeguard::OutageKeepsRows.is_disabled_by_test()
     }
 
     /// Records an unroutable event, and returns whether its row keeps its place until the route appears.
@@ -113,7 +113,7 @@ impl<D: RandomSource> Relay<D> {
         let BrokerPolicy { stall, late_routes, throttle } = policy.broker_mut();
 
         let is_refused =
-            cause == ReleaseCause::RouteRefused && !SourceSafeguard::PauseStallsLane.is_disabled_by_test();
+            cause == ReleaseCause::RouteRefused && !Safeguard::PauseStallsLane.is_disabled_by_test();
         if is_refused {
             let until = throttle.as_ref().and_then(|throttle| throttle.paused_until(now, event, route));
             stall.await_route(now, event, route, trial, until.unwrap_or(now));
@@ -204,7 +204,7 @@ impl DestinationState {
     pub(super) fn holds_back(&self, claim: &Claim, route: &Route) -> bool {
         claim.lease.is_in_sequence
             && self.policy.broker().stall.holds_back(claim.event(), route)
-            && !SourceSafeguard::StalledLane.is_disabled_by_test()
+            && !Safeguard::StalledLane.is_disabled_by_test()
     }
 
     /// Returns whether the stalled rows should be read again: their pause is over and the destination takes rows, or

@@ -25,8 +25,8 @@ use crate::event::{Event, EventId};
 use crate::lease::PublishId;
 use crate::relay::destination::InFlight;
 use crate::route::Route;
+use crate::safeguard::Safeguard;
 use crate::settle::Trial;
-use crate::source::SourceSafeguard;
 use crate::time::Monotonic;
 
 /// How long an event may fail while others succeed, before they overtake it. Kafka elects a new leader for a partition
@@ -360,7 +360,7 @@ impl Stall {
         }
 
         self.lanes.insert(lane(event, route).to_owned());
-        if is_events_fault && !SourceSafeguard::StallYields.is_disabled_by_test() {
+        if is_events_fault && !Safeguard::StallYields.is_disabled_by_test() {
             self.yield_series(now);
         }
     }

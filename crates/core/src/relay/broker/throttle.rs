@@ -21,7 +21,7 @@ use crate::failure::FailureHistory;
 use crate::relay::destination::InFlight;
 use crate::relay::failures::route_circuit::FAILURES_TO_OPEN;
 use crate::route::Route;
-use crate::source::SourceSafeguard;
+use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
 const PAUSE_MIN: Duration = Duration::from_millis(200);
@@ -88,7 +88,7 @@ struct RefusedEvent {
 
 impl RefusedEvent {
     fn is_set_aside(self) -> bool {
-        self.refusals >= REFUSALS_TO_SET_ASIDE && !SourceSafeguard::SetAside.is_disabled_by_test()
+        self.refusals >= REFUSALS_TO_SET_ASIDE && !Safeguard::SetAside.is_disabled_by_test()
     }
 
     /// Returns when an event that is set aside may be tried again. The longer it has been refused, the longer it
@@ -176,7 +176,7 @@ impl Throttle {
         let is_full = in_flight.len() >= window && in_flight.filter(is_on_route).count() >= window;
         let has_used_all_probes = throttled.accepted == 0
             && self.probing.len() + self.recent_failed_probes(now) >= FAILED_PROBES_MAX;
-        if (is_full || has_used_all_probes) && !SourceSafeguard::RouteWindow.is_disabled_by_test() {
+        if (is_full || has_used_all_probes) && !Safeguard::RouteWindow.is_disabled_by_test() {
             Flow::AwaitOutcome
         } else {
             Flow::Publish
@@ -191,8 +191,7 @@ impl Throttle {
         let has_used_all_probes =
             throttled.accepted == 0 && self.recent_failed_probes(now) >= FAILED_PROBES_MAX;
         let of_destination = has_used_all_probes.then_some(self.period_ends);
-        let of_route =
-            Some(throttled.resumes_at).filter(|_| !SourceSafeguard::RoutePause.is_disabled_by_test());
+        let of_route = Some(throttled.resumes_at).filter(|_| !Safeguard::RoutePause.is_disabled_by_test());
         of_route.max(of_event).max(of_destination).filter(|until| now < *until)
     }
 

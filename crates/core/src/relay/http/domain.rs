@@ -21,13 +21,12 @@ use crate::event::EventId;
 use crate::lease::Claim;
 use crate::relay::failures::circuit::Circuit;
 use crate::relay::failures::recall::RETURN_MARGIN;
-use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
 use super::evidence::CallEvidence;
-use super::safeguard::HttpSafeguard;
 use super::state::CallRole;
 use super::throughput::Throughput;
+use crate::safeguard::Safeguard;
 
 /// Failed first attempts that may be kept from the circuits after each sign that the receiver works.
 const TOLERATED_FAILURES: u32 = 100;
@@ -105,7 +104,7 @@ impl Direction {
     const GROWTH: u32 = 8;
 
     fn is_oldest_first(&self) -> bool {
-        self.successes_left == 0 || HttpSafeguard::Reversal.is_disabled_by_test()
+        self.successes_left == 0 || Safeguard::Reversal.is_disabled_by_test()
     }
 
     fn record_failure(&mut self, has_hung: bool) {
@@ -115,7 +114,7 @@ impl Direction {
         if self.failures == failures_needed {
             self.failures = 0;
             self.reversals += u32::from(has_hung);
-            let growth = if HttpSafeguard::ReversalGrowth.is_disabled_by_test() { 1 } else { Self::GROWTH };
+            let growth = if Safeguard::ReversalGrowth.is_disabled_by_test() { 1 } else { Self::GROWTH };
             self.successes_left = growth.saturating_pow(self.reversals);
             self.reversals += 1;
         }
@@ -290,7 +289,7 @@ impl FailureDomain {
 
     /// Uses up one of the [`TOLERATED_FAILURES`]. Returns false if none is left.
     pub(super) fn tolerate_failure(&mut self) -> bool {
-        let tolerates = self.tolerated_failures_left > 0 && !HttpSafeguard::Tolerance.is_disabled_by_test();
+        let tolerates = self.tolerated_failures_left > 0 && !Safeguard::Tolerance.is_disabled_by_test();
         self.tolerated_failures_left -= u32::from(tolerates);
         tolerates
     }
@@ -327,7 +326,7 @@ impl FailureDomain {
         } else if claim.attempt > 1 || self.evidence.last_failure(&claim.event.id, claim.attempt).is_some() {
             EventGroup::Retry
         } else if self.backlog_until.is_some_and(|until| created(claim, lease) < nanos(until.since_origin()))
-            && !HttpSafeguard::Backlog.is_disabled_by_test()
+            && !Safeguard::Backlog.is_disabled_by_test()
         {
             EventGroup::Backlog
         } else {
@@ -340,7 +339,7 @@ impl FailureDomain {
         let failed_in_outage = || {
             let failed = self.evidence.last_failure(&claim.event.id, claim.attempt);
             failed.is_some_and(|failed| failed.strikes == 0 && Some(failed.at) <= self.recovered_at)
-                && !HttpSafeguard::KeepsPlace.is_disabled_by_test()
+                && !Safeguard::KeepsPlace.is_disabled_by_test()
         };
         match (group, self.direction.is_oldest_first()) {
             (EventGroup::New, _) | (EventGroup::Backlog, true) => CallTurn::InOrder,
@@ -356,7 +355,7 @@ impl FailureDomain {
     pub(super) fn rank(&self, claim: &Claim, group: EventGroup, lease: Duration) -> CallRank {
         let id = &claim.event.id;
         let is_arbitrary =
-            !self.backlog_probes.is_multiple_of(2) && !HttpSafeguard::ArbitraryProbe.is_disabled_by_test();
+            !self.backlog_probes.is_multiple_of(2) && !Safeguard::ArbitraryProbe.is_disabled_by_test();
         match group {
             _ if self.requested.as_ref() == Some(id) || Safeguard::UntriedProbe.is_disabled_by_test() => {
                 CallRank::Requested
@@ -365,7 +364,7 @@ impl FailureDomain {
                 let failed = self
                     .evidence
                     .last_failure(id, claim.attempt)
-                    .filter(|_| !HttpSafeguard::RetryRank.is_disabled_by_test());
+                    .filter(|_| !Safeguard::RetryRank.is_disabled_by_test());
                 let (strikes, at) = failed.map(|failed| (failed.strikes, failed.at)).unwrap_or_default();
                 CallRank::Retry(Reverse((if is_arbitrary { 0 } else { strikes }, at)))
             }
@@ -374,7 +373,7 @@ impl FailureDomain {
                 (id.as_str(), self.backlog_probes).hash(&mut hasher);
                 CallRank::Untried(hasher.finish().into(), 0, String::new())
             }
-            EventGroup::New | EventGroup::Backlog if HttpSafeguard::YoungestProbe.is_disabled_by_test() => {
+            EventGroup::New | EventGroup::Backlog if Safeguard::YoungestProbe.is_disabled_by_test() => {
                 CallRank::Untried(0, 0, String::new())
             }
             EventGroup::New | EventGroup::Backlog => CallRank::by_youth(claim, lease),
@@ -386,7 +385,7 @@ impl FailureDomain {
         self.awaited_probe
             .as_ref()
             .is_some_and(|(other, better, until)| now < *until && other != id && better > rank)
-            && !HttpSafeguard::AwaitedProbe.is_disabled_by_test()
+            && !Safeguard::AwaitedProbe.is_disabled_by_test()
     }
 
     /// Remembers the best candidate for the backlog's next probe, which is released for `delay`. The probe waits

@@ -12,10 +12,9 @@ use std::time::Duration;
 
 use crate::event::EventId;
 use crate::failure::{FailureHistory, FailureVerdict};
-use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
-use super::safeguard::HttpSafeguard;
+use crate::safeguard::Safeguard;
 
 /// Strikes that prove an event to be the cause. A first failure is none, and an outage adds at most one, so a healthy
 /// event would have to be tried during four outages in a row, and never between them.
@@ -101,7 +100,7 @@ impl CallEvidence {
     /// whether the failure is systemic.
     pub(super) fn record_failure(&mut self, now: Monotonic, call: FailedCall<'_>) -> FailureVerdict {
         let before = self.failed.remove(call.event).filter(|failed| failed.attempt <= call.attempt);
-        if before.is_none() && call.attempt <= 1 && !HttpSafeguard::FreshSuccess.is_disabled_by_test() {
+        if before.is_none() && call.attempt <= 1 && !Safeguard::FreshSuccess.is_disabled_by_test() {
             self.failed_first_attempt_started = self.failed_first_attempt_started.max(Some(call.started));
         }
         let strikes = before.as_ref().map_or(0, |failed| failed.strikes).saturating_add(call.strike.into());
@@ -119,7 +118,7 @@ impl CallEvidence {
         // A *recovery* is an event that failed and later succeeded. It shows that this provider also fails
         // for healthy events, as under a rate limit or while it flaps. The proof must then be much longer
         // than any run of bad luck that was seen: after a recovery from n strikes, it takes 3 * (n + 2).
-        let recovered = recovered.filter(|_| !HttpSafeguard::Flapping.is_disabled_by_test());
+        let recovered = recovered.filter(|_| !Safeguard::Flapping.is_disabled_by_test());
         let needed = STRIKES_TO_PROVE.saturating_mul(recovered.map_or(1, |most| most.saturating_add(2)));
         let is_proven =
             strikes >= needed || (strikes > 0 && Safeguard::RepeatedStrikes.is_disabled_by_test());
@@ -141,11 +140,11 @@ impl CallEvidence {
     }
 
     pub(super) fn delays_single_events(&self) -> bool {
-        self.delays_single_events && !HttpSafeguard::SingleRetryAfter.is_disabled_by_test()
+        self.delays_single_events && !Safeguard::SingleRetryAfter.is_disabled_by_test()
     }
 
     pub(super) fn retries_in_doubt_calls(&self) -> bool {
-        self.retries_in_doubt_calls || HttpSafeguard::HarmlessSearch.is_disabled_by_test()
+        self.retries_in_doubt_calls || Safeguard::HarmlessSearch.is_disabled_by_test()
     }
 
     pub(super) fn has_success_since(&self, moment: Monotonic) -> bool {

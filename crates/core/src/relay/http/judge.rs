@@ -29,14 +29,13 @@ use crate::relay::failures::recall::SHORT_WAIT;
 use crate::relay::path::judge::DeadLetterWhen;
 use crate::relay::{Relay, Report};
 use crate::retry::{UnroutablePolicy, exhausted_reason};
-use crate::safeguard::Safeguard;
 use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
 
 use super::domain::{EventGroup, FailureDomain, RECENT_SUCCESS};
 use super::evidence::FailedCall;
-use super::safeguard::HttpSafeguard;
 use super::state::{CallRole, SILENCE_MAX};
+use crate::safeguard::Safeguard;
 
 /// Maximum interval between checks of an in-doubt call, unless the provider needs longer.
 const IN_DOUBT_POLL: Duration = Duration::from_mins(1);
@@ -370,7 +369,7 @@ impl<D: RandomSource> Relay<D> {
         // An attempt that does not count never lengthens the backoff. No circuit slows these rows down, so their age does.
         let backs_off_by_age = !blame.counts_attempt
             && (blame.is_proven || is_busy)
-            && !HttpSafeguard::AgeBackoff.is_disabled_by_test();
+            && !Safeguard::AgeBackoff.is_disabled_by_test();
         let backoff = policy.refused_delay(
             attempt,
             if backs_off_by_age { age } else { Duration::ZERO },
@@ -429,7 +428,7 @@ impl<D: RandomSource> Relay<D> {
         if pause.is_some()
             && are_other_types_down
             && !domain.is_rate_limited
-            && !HttpSafeguard::EndpointPause.is_disabled_by_test()
+            && !Safeguard::EndpointPause.is_disabled_by_test()
         {
             destination.circuit.record_failure(now, pause, &mut self.draw);
         }
@@ -437,7 +436,7 @@ impl<D: RandomSource> Relay<D> {
         // A rejected first attempt leaves nothing in doubt, so keep searching for a healthy event.
         let refused =
             matches!(failure.kind, FailureKind::Refused | FailureKind::Unroutable | FailureKind::Rejected(_))
-                && !HttpSafeguard::QuickProbes.is_disabled_by_test();
+                && !Safeguard::QuickProbes.is_disabled_by_test();
         let backlog_opened = if refused && call.is_probe() && call.group == EventGroup::Backlog {
             domain.backlog_circuit.record_failure_without_backoff(now, pause, &mut self.draw);
             false

@@ -24,8 +24,8 @@ use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
 
 use super::domain::EventGroup;
-use super::safeguard::HttpSafeguard;
 use super::state::{CallRole, DomainId, HttpPolicy};
+use crate::safeguard::Safeguard;
 
 /// How long a push may keep its slot after its timeout.
 pub const SLOT_KEPT_MAX: Duration = Duration::from_mins(5);
@@ -92,7 +92,7 @@ impl<D: RandomSource> Relay<D> {
         claim: Claim,
     ) -> Option<Claim> {
         let http = self.destinations[name].policy.http();
-        if !http.keeps_slot_for(&claim.event.id) || HttpSafeguard::RunningHandler.is_disabled_by_test() {
+        if !http.keeps_slot_for(&claim.event.id) || Safeguard::RunningHandler.is_disabled_by_test() {
             return Some(claim);
         }
 
@@ -127,8 +127,7 @@ pub fn running_push<D: RandomSource>(
 /// Records that the connection of a push is still open after its timeout. A push in the extra slot counts as kept too.
 /// The extra slot then serves the remaining types, so a second hanging type cannot take it again and again.
 pub fn keep_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId) {
-    let Some((name, event)) =
-        running_push(relay, id).filter(|_| !HttpSafeguard::KeptSlot.is_disabled_by_test())
+    let Some((name, event)) = running_push(relay, id).filter(|_| !Safeguard::KeptSlot.is_disabled_by_test())
     else {
         return;
     };
@@ -153,7 +152,7 @@ pub fn free_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: Publ
         if matches!(outcome, Outcome::Confirmed(_)) {
             destination.circuit.record_response(now);
             http.record_response(now, call);
-            if relay.waits == Waits::UntilWoken && !HttpSafeguard::LateRecall.is_disabled_by_test() {
+            if relay.waits == Waits::UntilWoken && !Safeguard::LateRecall.is_disabled_by_test() {
                 http.waking.record_late_success(now, slot.event, relay.queued_settlements);
             }
         }

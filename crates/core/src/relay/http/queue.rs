@@ -27,10 +27,10 @@ use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
 use super::domain::{CallRank, CallTurn, EventGroup, FailureDomain, creation_key, creation_key_with_id};
-use super::safeguard::HttpSafeguard;
 use super::schedule::{CallSchedule, ReviewedRow};
 use super::state::{CallRole, DomainId};
 use super::wait::WaitUntil;
+use crate::safeguard::Safeguard;
 
 impl DestinationState {
     /// Returns the circuit that decides whether a call may start. That is a circuit of the domain, unless the whole
@@ -51,7 +51,7 @@ impl<D: RandomSource> Relay<D> {
         // Just after an outage, the rows that waited in the table must be claimed first, or they would be overtaken. A
         // queue that leaves no room for that claim must get shorter first.
         let awaits_recall = self.http(name).waking.holds_calls(now)
-            && !HttpSafeguard::WakeHold.is_disabled_by_test()
+            && !Safeguard::WakeHold.is_disabled_by_test()
             && self.has_room_for_batch(self.destinations[name].waiting.len());
         loop {
             if now >= self.destinations[name].policy.http().schedule.valid_until {
@@ -106,7 +106,7 @@ impl<D: RandomSource> Relay<D> {
     /// Returns true if the lease would shorten the call's timeout, which risks a needless in-doubt call.
     fn would_be_cut_short(&self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
         now.plus(self.lease_needed(self.publish_limits(name).deadline)) > claim.lease.ends
-            && !HttpSafeguard::WholeTimeout.is_disabled_by_test()
+            && !Safeguard::WholeTimeout.is_disabled_by_test()
     }
 
     /// Returns how much of a lease must remain when an HTTP call starts. A row may always start in the first fifth of its
@@ -127,7 +127,7 @@ impl<D: RandomSource> Relay<D> {
         let id = destination.policy.http_mut().domain_of(now, &self.routes, name, claim.event());
         // An operator or a recall has made this released row due ahead of time, so it may probe at once.
         if destination.policy.http_mut().has_returned_early(now, claim)
-            && !HttpSafeguard::RequestedProbe.is_disabled_by_test()
+            && !Safeguard::RequestedProbe.is_disabled_by_test()
         {
             destination.policy.http_mut()[id].request_probe(now, claim, self.settings.lease);
         }
@@ -162,7 +162,7 @@ impl<D: RandomSource> Relay<D> {
                 blocked.entry((domain, group.is_risky())).or_default()
             };
             let is_stalled =
-                self.http(name).is_stalled(domain) && !HttpSafeguard::StalledTypes.is_disabled_by_test();
+                self.http(name).is_stalled(domain) && !Safeguard::StalledTypes.is_disabled_by_test();
             rows.push(ReviewedRow { claim, route, domain, group, turn, is_stalled });
         }
         for ((domain, _), rows) in blocked {
@@ -203,7 +203,7 @@ impl<D: RandomSource> Relay<D> {
         // An earlier review may have released an even better row, for which the backlog's probe waits.
         let best_may_probe = best_group == EventGroup::New || !domain.awaits_better(now, &best_id, &rank);
         let youngest = record_youngest_of_backlog(domain, &rows, lease)
-            .filter(|_| !HttpSafeguard::YoungestReturns.is_disabled_by_test());
+            .filter(|_| !Safeguard::YoungestReturns.is_disabled_by_test());
 
         let mut kept = None;
         let mut backlog_probe_delay = None;
@@ -247,7 +247,7 @@ impl<D: RandomSource> Relay<D> {
         };
         if rows.len() <= rows_max
             || !http.calls.values().any(hangs)
-            || HttpSafeguard::HangingRelease.is_disabled_by_test()
+            || Safeguard::HangingRelease.is_disabled_by_test()
         {
             return;
         }
@@ -307,16 +307,14 @@ fn sort_by_turn(rows: &mut [ReviewedRow], lease: Duration) {
         return;
     }
 
-    if !HttpSafeguard::AggregatesTogether.is_disabled_by_test() {
+    if !Safeguard::AggregatesTogether.is_disabled_by_test() {
         keep_aggregates_together(rows);
     }
     // The sort is stable, so new events and retries stay in the order of their claims.
     let class = |row: &ReviewedRow| (row.turn, row.group == EventGroup::New);
     rows.sort_by(|one, other| {
         class(one).cmp(&class(other)).then_with(|| match one.turn {
-            CallTurn::InOrder
-                if one.group.is_risky() && !HttpSafeguard::OldestFirst.is_disabled_by_test() =>
-            {
+            CallTurn::InOrder if one.group.is_risky() && !Safeguard::OldestFirst.is_disabled_by_test() => {
                 creation_key(&one.claim, lease).cmp(&creation_key(&other.claim, lease))
             }
             CallTurn::Reversed => {

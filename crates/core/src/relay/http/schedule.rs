@@ -12,8 +12,8 @@ use crate::route::Route;
 use crate::time::Monotonic;
 
 use super::domain::{CallTurn, EventGroup, creation_key};
-use super::safeguard::HttpSafeguard;
 use super::state::{DomainId, HttpPolicy};
+use crate::safeguard::Safeguard;
 
 /// An unchanged queue is reviewed at most this often, because probes become due and leases run out.
 const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
@@ -126,7 +126,7 @@ impl HttpPolicy {
         if self.calls.len() >= self.limits.window {
             // While all slots are kept (`kept.rs`), one extra slot serves the types that keep none.
             let has_extra_slot =
-                self.calls.len() == self.kept.len() && !HttpSafeguard::ExtraSlot.is_disabled_by_test();
+                self.calls.len() == self.kept.len() && !Safeguard::ExtraSlot.is_disabled_by_test();
             let keeps_none = |id| self.calls.values().all(|call| call.domain != id);
             return has_extra_slot.then(|| self.next_by_turn(keeps_none)).flatten();
         }
@@ -142,7 +142,7 @@ impl HttpPolicy {
         let with_rows = self.schedule.rows.iter().filter(|(_, rows)| **rows > 0);
         let mut counts: Vec<usize> = with_rows.map(|(id, _)| running[id.0]).collect();
         counts.retain(|count| *count == 0 || self.calls.len() < self.shared_slots());
-        if HttpSafeguard::FewestFirst.is_disabled_by_test() {
+        if Safeguard::FewestFirst.is_disabled_by_test() {
             return self.next_by_turn(|id| counts.contains(&running[id.0]));
         }
         counts.sort_unstable();
@@ -152,7 +152,7 @@ impl HttpPolicy {
 
     /// Returns the number of slots that any type may take. A further one is kept for a type without a running call.
     pub(super) fn shared_slots(&self) -> usize {
-        let is_reserved = self.has_several_types() && !HttpSafeguard::LastSlot.is_disabled_by_test();
+        let is_reserved = self.has_several_types() && !Safeguard::LastSlot.is_disabled_by_test();
         self.limits.window.saturating_sub(is_reserved.into()).max(1)
     }
 
@@ -168,7 +168,7 @@ impl HttpPolicy {
         // Risky calls may hang until their deadline, so they leave one slot to new events, unless there is only one.
         let risky_calls = risky().count();
         if risky_calls >= self.shared_slots().saturating_sub(1).max(1)
-            && !HttpSafeguard::SlotForNewEvents.is_disabled_by_test()
+            && !Safeguard::SlotForNewEvents.is_disabled_by_test()
         {
             return first_new(CallTurn::Probe).or(new);
         }
@@ -179,7 +179,7 @@ impl HttpPolicy {
 
         // Retries and a reversed backlog come last, but one call at a time goes ahead, so that they do not starve.
         let may_go_ahead = |turn| match new {
-            _ if HttpSafeguard::RetryGoesAhead.is_disabled_by_test() => false,
+            _ if Safeguard::RetryGoesAhead.is_disabled_by_test() => false,
             Some(_) => has_spare_slot && risky_calls == 0,
             None => risky().all(|call| call.turn != turn),
         };
@@ -212,7 +212,7 @@ pub(super) fn predecessors(rows: &[ReviewedRow], lease: Duration) -> Vec<Option<
     for position in oldest_first {
         let Some(aggregate) = rows[position].aggregate() else { continue };
         predecessors[position] = latest.get(&aggregate).copied();
-        if !rows[position].is_stalled && !HttpSafeguard::Predecessor.is_disabled_by_test() {
+        if !rows[position].is_stalled && !Safeguard::Predecessor.is_disabled_by_test() {
             latest.insert(aggregate, position);
         }
     }

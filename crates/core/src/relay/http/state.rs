@@ -21,9 +21,9 @@ use crate::time::Monotonic;
 
 use super::domain::{CallTurn, EventGroup, FailureDomain};
 use super::kept::KeptSlot;
-use super::safeguard::HttpSafeguard;
 use super::schedule::CallSchedule;
 use super::wait::Waking;
+use crate::safeguard::Safeguard;
 
 /// Maximum number of event types with their own domain. Further types use [`DomainId::SHARED`] and obey its
 /// circuits, so the failures of one such type can delay the others.
@@ -145,7 +145,7 @@ impl HttpPolicy {
         name: &DestinationName,
         event: &Event,
     ) -> DomainId {
-        if !routes.is_push(event, name) || HttpSafeguard::DomainPerType.is_disabled_by_test() {
+        if !routes.is_push(event, name) || Safeguard::DomainPerType.is_disabled_by_test() {
             self.uses_shared_domain = true;
             return DomainId::SHARED;
         }
@@ -227,12 +227,12 @@ impl HttpPolicy {
             let is_first_answer = |since| {
                 earlier_answer < Some(since)
                     && call.started >= since
-                    && !HttpSafeguard::ResumeAllTypes.is_disabled_by_test()
+                    && !Safeguard::ResumeAllTypes.is_disabled_by_test()
             };
             // Events with a limit must use up their attempts while the endpoint works.
             let must_be_tried = domain.has_attempt_limit
                 && !domain.is_healthy()
-                && !HttpSafeguard::LimitedTypes.is_disabled_by_test();
+                && !Safeguard::LimitedTypes.is_disabled_by_test();
             if domain.failing_since.is_some_and(|since| is_first_answer(since) || must_be_tried) {
                 domain.close_circuits(now);
                 has_changed = true;

@@ -20,9 +20,9 @@ use crate::relay::failures::recall::{
 use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
-use super::safeguard::HttpSafeguard;
 use super::schedule::{ReviewedRow, count_by_domain, predecessors};
 use super::state::DomainId;
+use crate::safeguard::Safeguard;
 
 /// The number of successful calls whose durations are averaged.
 const SAMPLES: usize = 64;
@@ -88,7 +88,7 @@ impl Throughput {
     pub(super) fn expire(&mut self, now: Monotonic) {
         if !self.durations.is_empty()
             && self.is_overdue(now, self.last_success)
-            && !HttpSafeguard::PaceExpires.is_disabled_by_test()
+            && !Safeguard::PaceExpires.is_disabled_by_test()
         {
             self.durations.clear();
             self.total = Duration::ZERO;
@@ -156,7 +156,7 @@ impl<D: RandomSource> Relay<D> {
     /// Schedules a surplus row, and returns its delay. Returns `None` unless the domain works and is measured, and the
     /// relay can recall rows.
     fn surplus_delay(&mut self, now: Monotonic, name: &DestinationName, id: DomainId) -> Option<Duration> {
-        if self.recall == RecallState::Impossible || HttpSafeguard::Surplus.is_disabled_by_test() {
+        if self.recall == RecallState::Impossible || Safeguard::Surplus.is_disabled_by_test() {
             return None;
         }
         let pace = self.measured_pace(name, id)?;
@@ -182,7 +182,7 @@ impl<D: RandomSource> Relay<D> {
         };
         // The pace of each slow type, and how many more of its rows can stay.
         let mut slow_types: BTreeMap<_, _> = counts.into_iter().filter_map(if_slow).collect();
-        if slow_types.is_empty() || HttpSafeguard::SlowType.is_disabled_by_test() {
+        if slow_types.is_empty() || Safeguard::SlowType.is_disabled_by_test() {
             return;
         }
 
@@ -225,7 +225,7 @@ impl<D: RandomSource> Relay<D> {
         if !can_recall
             || !domain.is_rate_limited
             || now >= domain.paused_until
-            || HttpSafeguard::PausedSurplus.is_disabled_by_test()
+            || Safeguard::PausedSurplus.is_disabled_by_test()
         {
             return None;
         }
@@ -261,7 +261,7 @@ impl<D: RandomSource> Relay<D> {
         let is_stuck =
             http.calls.len() >= http.shared_slots() && http[id].throughput.is_overdue(now, started);
         self.pace(name, id, now.since(started))
-            .filter(|_| is_stuck && !HttpSafeguard::HangingPace.is_disabled_by_test())
+            .filter(|_| is_stuck && !Safeguard::HangingPace.is_disabled_by_test())
     }
 
     /// Returns the pace of a domain whose calls take this `duration`, unless a circuit is open.
@@ -290,7 +290,7 @@ impl<D: RandomSource> Relay<D> {
         let capacity = self.measured_pace(name, destination.policy.http().only_domain()?)?.capacity;
         let waiting = destination.waiting.len();
         let room = if waiting > capacity / 2 { 0 } else { capacity - waiting };
-        u32::try_from(room).ok().filter(|_| !HttpSafeguard::ClaimAtPace.is_disabled_by_test())
+        u32::try_from(room).ok().filter(|_| !Safeguard::ClaimAtPace.is_disabled_by_test())
     }
 
     /// Returns a recall that fills half of a domain's queue, if that queue is nearly empty.
@@ -307,7 +307,7 @@ impl<D: RandomSource> Relay<D> {
             let is_only_provider = self.destinations.len() == 1 && http.domain_ids().count() == 1;
             !is_only_provider
                 && !http[*id].throughput.is_all_recalled
-                && !HttpSafeguard::SurplusRecall.is_disabled_by_test()
+                && !Safeguard::SurplusRecall.is_disabled_by_test()
         };
         let batch_rows = self.sizes().batch_rows.min(self.claim_limit.rows) as usize;
         let (id, capacity) = http.domain_ids().filter(may_have_surplus).find_map(|id| {

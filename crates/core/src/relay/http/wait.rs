@@ -19,8 +19,8 @@ use crate::route::DestinationName;
 use crate::time::{Monotonic, RandomSource};
 
 use super::domain::EventGroup;
-use super::safeguard::HttpSafeguard;
 use super::state::DomainId;
+use crate::safeguard::Safeguard;
 
 /// The shortest pause of a circuit after its jitter, and so the least that a released probe has waited.
 const PROBE_WAIT_MIN: Duration = Duration::from_millis(500);
@@ -77,7 +77,7 @@ impl Waking {
     /// The new process may have the corrected config, so it does not leave the rows of an earlier one waiting.
     pub(super) fn at_start() -> Self {
         Self {
-            wanted: (!HttpSafeguard::WakeAtStart.is_disabled_by_test()).then_some(Wanted::Leftovers),
+            wanted: (!Safeguard::WakeAtStart.is_disabled_by_test()).then_some(Wanted::Leftovers),
             not_before: Monotonic::default(),
             has_found_rows: false,
             pause_if_empty: Duration::ZERO,
@@ -115,7 +115,7 @@ impl Waking {
     /// too.
     pub(super) fn record_response(&mut self, age: Duration) {
         if (age >= PROBE_WAIT_MIN || self.has_found_rows)
-            && !HttpSafeguard::WakeAfterSuccess.is_disabled_by_test()
+            && !Safeguard::WakeAfterSuccess.is_disabled_by_test()
         {
             self.wanted.get_or_insert(Wanted::Leftovers);
         }
@@ -203,9 +203,7 @@ impl<D: RandomSource> Relay<D> {
         let is_paused = now < domain.paused_until || destination.circuit.forbids_probes(now);
         // Set only if the row gets the mark, so that a recall can wake it.
         let outage = domain.outage(now).filter(|_| {
-            self.waits == Waits::UntilWoken
-                && !is_paused
-                && !HttpSafeguard::Postponement.is_disabled_by_test()
+            self.waits == Waits::UntilWoken && !is_paused && !Safeguard::Postponement.is_disabled_by_test()
         });
         let delay = match (outage, until) {
             (None, _) => destination.return_delay(now, wait),

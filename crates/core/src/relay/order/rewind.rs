@@ -17,8 +17,9 @@
 
 use crate::relay::{Order, Relay};
 use crate::route::Route;
+use crate::safeguard::Safeguard;
 use crate::settle::{ReleaseCause, Settlement, Transition, Trial};
-use crate::source::{LISTED_MAX, SourceSafeguard};
+use crate::source::LISTED_MAX;
 use crate::time::{Monotonic, RandomSource};
 
 /// The progress towards the next rewind. Once `is_pending` is set, no claim starts. `Relay::rewind` waits for the
@@ -99,7 +100,7 @@ impl<D: RandomSource> Relay<D> {
         let unsettled = self.unsettled.iter().flat_map(|batch| &batch.settlements);
         let is_unsettled = self.settling > 0 && self.rewind.awaits_settle
             || self.settlements.iter().chain(unsettled).any(precedes_rewind);
-        if is_unsettled && !SourceSafeguard::RewindAwaitsSettles.is_disabled_by_test() {
+        if is_unsettled && !Safeguard::RewindAwaitsSettles.is_disabled_by_test() {
             return;
         }
 
