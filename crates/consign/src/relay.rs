@@ -23,8 +23,6 @@ use consign_core::outcome::{Outcome, UnknownReason, without_body};
 use consign_core::ports::Readiness;
 use consign_core::relay::broker::returns::withdraw_if_behind;
 use consign_core::relay::cooperation::reach::yield_to_wider_reach;
-use consign_core::relay::failures::recall::finish_recall;
-use consign_core::relay::http::kept::{free_slot, keep_slot, running_push};
 use consign_core::relay::{Command, Input, Relay, Report};
 use consign_core::systemic::SPACE_IN_ROUTE_KEY;
 use consign_failpoint as failpoint;
@@ -205,7 +203,7 @@ where
                     late_outcomes.extend(self.record_outcomes(&mut relay, &mut publishing, outcomes));
                 }
                 Some((id, outcome)) = late_outcomes.next(), if !late_outcomes.is_empty() => {
-                    free_slot(&mut relay, self.clock.now(), id, &outcome);
+                    relay.free_slot(self.clock.now(), id, &outcome);
                 }
                 Some(input) = pending_inputs.next(), if !pending_inputs.is_empty() => {
                     claiming &= !matches!(input, Input::Claimed(_) | Input::ClaimFailed(_));
@@ -222,7 +220,7 @@ where
                     relay.handle(self.clock.now(), input);
                 }
                 Some((recall, rows)) = recalls.finished() => {
-                    finish_recall(&mut relay, self.clock.now(), &recall, rows);
+                    relay.finish_recall(self.clock.now(), &recall, rows);
                 }
                 Some(changed) = pauses.recv() => {
                     paused = changed;
@@ -258,10 +256,10 @@ where
         let mut late_outcomes = Vec::new();
         for (id, outcome) in outcomes {
             if matches!(outcome, Outcome::Unknown(UnknownReason::ConfirmTimedOut))
-                && let Some((destination, event)) = running_push(relay, id)
+                && let Some((destination, event)) = relay.running_push(id)
                 && let Some(late) = self.destinations[destination].late_outcome(event)
             {
-                keep_slot(relay, now, id);
+                relay.keep_slot(now, id);
                 late_outcomes.push(late.map(move |outcome| (id, outcome)).boxed());
             }
             relay.record_outcome(now, id, outcome);

@@ -224,11 +224,6 @@ impl Leader {
         self.held.values().filter(|row| row.is_claimed()).map(|row| row.held.token).collect()
     }
 
-    /// Stops tracking a row after its result was recorded.
-    pub fn settled(&mut self, id: &str, token: u128) {
-        self.untrack(id, token);
-    }
-
     /// After its lease has ended, a row may be held again under another token, and then stays.
     fn untrack(&mut self, id: &str, token: u128) -> Option<Tracked> {
         let (id, row) = self.held.remove_entry(id)?;
@@ -284,11 +279,11 @@ mod tests {
     fn a_row_is_held_until_its_own_request_has_settled_it() {
         let mut leader = leader(false);
         fetch(&mut leader, rows(&["a"], Some(5)), false);
-        leader.settled("a", 2);
+        leader.untrack("a", 2);
         assert!(!leader.is_free("a") && leader.is_free("b") && !leader.is_idle());
         assert_eq!((leader.checksum("a", 1), leader.checksum("a", 2)), (Some(5), None));
 
-        leader.settled("a", 1);
+        leader.untrack("a", 1);
         assert!(leader.is_free("a") && leader.is_idle());
     }
 

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use consign_core::outcome::{Outcome, partition_reason};
 use consign_core::ports::Readiness;
-use consign_core::relay::failures::recall::allow_waking;
 use consign_core::relay::{Command, DeadHead, Input, Order, Relay, RelaySettings};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::settle::Transition;
@@ -153,7 +152,7 @@ fn run_scenario(seed: u64, log: &mut RunLog) {
         Run { relays, store, inputs: Queue::new(), route, backlog, last_errors: BTreeMap::new(), draw, log };
     (0..backlog).for_each(|row| run.commit(row));
     for relay in 0..count {
-        allow_waking(&mut run.relays[relay]);
+        run.relays[relay].allow_waking();
         run.feed(relay, Input::Readiness(name.clone(), Readiness::Accepting));
     }
     for row in backlog..backlog + HEALTHY_EVENTS {

@@ -12,7 +12,6 @@ use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 use consign_core::ports::Readiness;
-use consign_core::relay::failures::recall::allow_waking;
 use consign_core::relay::{Command, DeadHead, Input, Order, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits};
@@ -256,7 +255,7 @@ impl Scenario {
         for relay in 0..self.relays {
             // Some tables have no column for the mark of a waiting row.
             if !self.seed.is_multiple_of(4) {
-                allow_waking(&mut run.relays[relay]);
+                run.relays[relay].allow_waking();
             }
             run.feed(relay, Input::Readiness(name.clone(), Readiness::Accepting));
         }

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use consign_core::relay::failures::recall::{Recall, allow_waking, poll_recall};
+use consign_core::relay::failures::recall::Recall;
 use consign_core::relay::{Order, Relay};
 use consign_core::time::Monotonic;
 use consign_store::outbox::relay::recall::Recaller;
@@ -39,9 +39,9 @@ impl Recalls {
         // also long enough to mark a row as waiting, the engine may postpone rows for longer and rely on a recall.
         let Some(table) = self.table.as_ref().filter(|table| table.can_recall()) else { return };
         if table.can_wake() {
-            allow_waking(relay);
+            relay.allow_waking();
         }
-        let Some(recall) = poll_recall(relay, now) else { return };
+        let Some(recall) = relay.poll_recall(now) else { return };
         let table = table.clone();
         self.running.push(Box::pin(async move {
             let reason = recall.reason();

@@ -14,10 +14,10 @@
 //! A *stray claim* is a SENDING row that this leader has not claimed, such as one that its predecessor left. Later rows
 //! would overtake it, so the leader waits for it.
 //!
-//! For each request of the engine, the store calls these methods of [`InSequence`]:
+//! For each request of the engine, the store calls these methods of [`Leader`]:
 //!
 //! ```text
-//! plan_read ─► (query) ─► review_page ─► (look for locked rows) ─► awaited_lock ─► receive
+//! plan_read ─► (query) ─► review_page ─► (look for locked rows) ─► awaited_lock ─► receive_in_sequence
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,7 +42,7 @@ const STRAY_CLAIM_POLL: Duration = Duration::from_millis(200);
 pub enum Plan {
     /// Read nothing, and give this to the engine.
     Wait(Claimed),
-    /// Pass the highest sequence of the NEW rows to [`InSequence::set_horizon`], and plan again.
+    /// Pass the highest sequence of the NEW rows to [`Leader::set_horizon`], and plan again.
     FindHorizon,
     /// Run this query.
     Read(Read),
@@ -168,20 +168,16 @@ fn error_hash(settlement: &Settlement) -> Option<u64> {
     (settlement.trial() == Trial::Tried).then(|| BuildHasherDefault::<DefaultHasher>::default().hash_one(why))
 }
 
-/// The methods of a [`Leader`] that concern the order. They are separate, because `Leader` is part of the API.
-#[derive(Debug)]
-pub struct InSequence<'l>(pub &'l mut Leader);
-
-impl InSequence<'_> {
+impl Leader {
     /// Returns the state of the reads, which is created at the first use under each leader lease.
     fn reading(&mut self) -> &mut ReadState {
-        let may_repeat = self.0.inherited > 0;
-        self.0.reading.get_or_insert_with(|| ReadState { may_repeat, ..ReadState::default() })
+        let may_repeat = self.inherited > 0;
+        self.reading.get_or_insert_with(|| ReadState { may_repeat, ..ReadState::default() })
     }
 
     /// Decides what to read for the engine's request.
     pub fn plan_read(&mut self, now: Monotonic, request: &ClaimRequest) -> Plan {
-        self.0.sweep(now);
+        self.sweep(now);
         let reading = self.reading();
         if reading.rewinds != request.rewinds {
             reading.rewinds = request.rewinds;
@@ -208,7 +204,7 @@ impl InSequence<'_> {
         let Pass { cursor: after, horizon, .. } = reading.pass;
         let may_repeat = reading.may_repeat;
         let mut excluded: Vec<i64> = reading.returned.iter().copied().collect();
-        let in_flight = self.0.held.values().filter_map(|row| row.sequence);
+        let in_flight = self.held.values().filter_map(|row| row.sequence);
         excluded.extend(in_flight.filter(|&sequence| after.is_none_or(|cursor| sequence > cursor)));
         if excluded.len() > LISTED_MAX {
             // The list is too long for one query. Settles and the next rewind shorten it.
@@ -220,8 +216,8 @@ impl InSequence<'_> {
             after,
             excluded,
             excluded_types: request.stalled_types.clone(),
-            own_claims: self.0.claims(),
-            mode: self.0.fetch_mode(now),
+            own_claims: self.claims(),
+            mode: self.fetch_mode(now),
             may_repeat,
         })
     }
@@ -265,7 +261,7 @@ impl InSequence<'_> {
 
     /// Tracks the fetched rows, and returns the engine's answer. Only this call moves the cursor, so a failed fetch
     /// leaves no row behind.
-    pub fn receive(&mut self, now: Monotonic, leader_token: u128, fetched: Fetched) -> Claimed {
+    pub fn receive_in_sequence(&mut self, now: Monotonic, leader_token: u128, fetched: Fetched) -> Claimed {
         let reading = self.reading();
         let may_repeat = reading.may_repeat;
         reading.advance(now, &fetched);
@@ -282,13 +278,13 @@ impl InSequence<'_> {
             .into_iter()
             .zip(sequences)
             .map(|((id, held), sequence)| (id, Tracked { held, sequence: Some(sequence), may_repeat }));
-        self.0.receive_tracked(now, leader_token, claimed, tracked.collect())
+        self.receive_tracked(now, leader_token, claimed, tracked.collect())
     }
 
     /// Returns the checksum and sequence of a row that was read without a claim. The checksum shows whether the row
     /// has changed since, in which case it must not become SENT.
     pub fn unclaimed(&self, settlement: &Settlement) -> Option<(i64, Option<i64>)> {
-        let row = self.0.tracked(settlement.id().as_str(), settlement.token().bits())?;
+        let row = self.tracked(settlement.id().as_str(), settlement.token().bits())?;
         Some((row.held.checksum?, row.sequence))
     }
 
@@ -298,17 +294,17 @@ impl InSequence<'_> {
         let Some((_, sequence)) = self.unclaimed(settlement).filter(|_| settlement.is_returned) else {
             return true;
         };
-        let written = || self.0.reading.as_ref()?.written_errors.get(&sequence?).copied();
+        let written = || self.reading.as_ref()?.written_errors.get(&sequence?).copied();
         error_hash(settlement).is_some_and(|error| written() != Some(error))
     }
 
-    /// Like [`Leader::settled`], and keeps a returned row from being read before the next rewind.
+    /// Stops tracking a row after its result was recorded. A returned row is not read before the next rewind.
     pub fn settled(&mut self, settlement: &Settlement) {
-        let row = self.0.untrack(settlement.id().as_str(), settlement.token().bits());
+        let row = self.untrack(settlement.id().as_str(), settlement.token().bits());
         let Some((row, sequence)) = row.and_then(|row| Some((row, row.sequence?))) else { return };
         if row.is_claimed() || !settlement.is_returned {
             // This settle has replaced the row's error.
-            if let Some(reading) = &mut self.0.reading {
+            if let Some(reading) = &mut self.reading {
                 reading.written_errors.remove(&sequence);
             }
         }
@@ -326,8 +322,8 @@ impl InSequence<'_> {
 
     /// Returns whether a successor must expect rows that were published without a trace in the table.
     pub fn leaves_duplicates(&self, now: Monotonic) -> bool {
-        self.0.fetch_mode(now) == FetchMode::Inherit
-            || self.0.reading.as_ref().is_some_and(|reading| reading.may_repeat)
+        self.fetch_mode(now) == FetchMode::Inherit
+            || self.reading.as_ref().is_some_and(|reading| reading.may_repeat)
     }
 }
 
@@ -342,7 +338,7 @@ mod tests {
             let now = Monotonic::new(Duration::from_secs(second));
             let request = ClaimRequest::new(10, 1 << 20, Duration::from_secs(30), [1; 16], now);
             let page = Page { is_full: false, has_stray_claims, took: Duration::ZERO };
-            InSequence(&mut leader).review_page(now, &request, page)
+            leader.review_page(now, &request, page)
         })
     }
 

@@ -15,7 +15,6 @@ pub(super) mod unclaimed;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use consign_core::leader::sequence::InSequence;
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
@@ -201,14 +200,14 @@ impl<D: Backend> ExclusiveOutbox<D> {
     ) -> Result<Vec<Settled>, StoreError> {
         let needs_write: Vec<bool> = {
             let mut leader = self.leadership.leader();
-            batch.settlements.iter().map(|one| InSequence(&mut leader).needs_write(one)).collect()
+            batch.settlements.iter().map(|one| leader.needs_write(one)).collect()
         };
         let to_write =
             batch.settlements.iter().zip(&needs_write).filter_map(|(one, needed)| needed.then_some(*one));
         let to_write = BatchSelection { settlements: to_write.collect(), repeat: batch.repeat };
         let mut written = self.write_results(&to_write).await?.into_iter();
         let mut leader = self.leadership.leader();
-        batch.settlements.iter().for_each(|one| InSequence(&mut leader).settled(one));
+        batch.settlements.iter().for_each(|one| leader.settled(one));
         let answer = |needed| if needed { written.next() } else { Some(Settled::Applied) };
         Ok(needs_write.into_iter().filter_map(answer).collect())
     }

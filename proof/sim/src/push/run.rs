@@ -7,8 +7,6 @@ use std::time::Duration;
 use consign_core::event::Event;
 use consign_core::lease::{Publish, PublishId};
 use consign_core::ports::{PublishMode, Readiness};
-use consign_core::relay::failures::recall::allow_waking;
-use consign_core::relay::http::kept::{free_slot, keep_slot};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::route::DestinationName;
 use consign_core::time::Monotonic;
@@ -219,7 +217,7 @@ impl<'r> Run<'r> {
         let draw = Seeded::new(self.draw.number());
         let mut engine = Relay::new(settings.clone(), self.scenario.routes(), draw, self.log.now);
         if *can_wake {
-            allow_waking(&mut engine);
+            engine.allow_waking();
         }
 
         self.log.note(Actor::Relay(relay), "starts", None, 0);
@@ -299,13 +297,13 @@ impl<'r> Run<'r> {
         if connection.has_timed_out {
             self.log.met.meet_if(response != Response::ConnectionLost, Met::HandlerOutlivedRequest);
             process.observer.record_late_response(self.log, id, response);
-            free_slot(&mut process.engine, now, id, &outcome);
+            process.engine.free_slot(now, id, &outcome);
             return self.feed(sender.relay, Input::Timer);
         }
 
         if response == Response::TimedOut {
             process.connections.insert(id, Connection { has_timed_out: true, ..connection });
-            keep_slot(&mut process.engine, now, id);
+            process.engine.keep_slot(now, id);
         }
         process.observer.record_response(self.log, id, response);
         self.events[row].failures += u32::from(response.may_be_attempt());

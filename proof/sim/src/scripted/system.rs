@@ -6,8 +6,7 @@ use consign_core::event::Event;
 use consign_core::lease::{Publish, PublishId};
 use consign_core::outcome::Outcome;
 use consign_core::ports::Readiness;
-use consign_core::relay::failures::recall::{Recall, allow_waking, finish_recall, poll_recall};
-use consign_core::relay::http::kept::{free_slot, keep_slot, running_push};
+use consign_core::relay::failures::recall::Recall;
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits, RouteTable, Rule, Template};
@@ -270,15 +269,15 @@ impl System {
             Step::Recall(recall) => {
                 let rows = self.store.make_due(now, &recall, |row| self.events[row].last_error.as_ref());
                 self.writes += u64::from(rows);
-                finish_recall(&mut self.relay, now, &recall, rows);
+                self.relay.finish_recall(now, &recall, rows);
                 Input::Timer
             }
             Step::Timeout(id) => {
-                keep_slot(&mut self.relay, now, id);
+                self.relay.keep_slot(now, id);
                 Input::Outcome(id, timed_out())
             }
             Step::LateAnswer(id, outcome) => {
-                free_slot(&mut self.relay, now, id, &outcome);
+                self.relay.free_slot(now, id, &outcome);
                 Input::Timer
             }
         };
@@ -288,7 +287,7 @@ impl System {
     /// Passes an input to the engine, and schedules the resulting commands.
     fn feed(&mut self, input: Input) {
         self.relay.handle(self.log.now, input);
-        if let Some(recall) = poll_recall(&mut self.relay, self.log.now) {
+        if let Some(recall) = self.relay.poll_recall(self.log.now) {
             // A recall searches the table, and so takes longer than the other transactions.
             self.schedule(millis(100), Step::Recall(recall));
         }
@@ -351,7 +350,7 @@ impl System {
         let timeout = publish.deadline.since(self.log.now);
         if duration < timeout {
             self.schedule(duration, Step::Input(Input::Outcome(id, outcome)));
-        } else if running_push(&self.relay, id).is_some() {
+        } else if self.relay.running_push(id).is_some() {
             self.schedule(timeout, Step::Timeout(id));
             self.schedule(duration, Step::LateAnswer(id, outcome));
         } else {
@@ -366,7 +365,7 @@ impl System {
 
 fn start_relay(setup: &Setup, draw: &mut Seeded, now: Monotonic) -> Relay<Seeded> {
     let mut relay = Relay::new(setup.settings.clone(), setup.routes(), Seeded::new(draw.number()), now);
-    allow_waking(&mut relay);
+    relay.allow_waking();
     for name in [RECEIVER, OTHER] {
         relay.handle(now, Input::Readiness(DestinationName::new(name), Readiness::Accepting));
     }

@@ -1,7 +1,7 @@
 //! Makes postponed rows due early, for a relay that asks for that.
 
 use consign_core::relay::Relay;
-use consign_core::relay::failures::recall::{Recall, finish_recall, poll_recall};
+use consign_core::relay::failures::recall::Recall;
 use consign_core::time::Monotonic;
 
 use super::{SimStore, Status};
@@ -16,9 +16,9 @@ impl SimStore {
         relay: &mut Relay<Seeded>,
         last_error: impl Fn(usize) -> Option<&'e String>,
     ) -> u32 {
-        let Some(recall) = poll_recall(relay, now) else { return 0 };
+        let Some(recall) = relay.poll_recall(now) else { return 0 };
         let rows = self.make_due(now, &recall, last_error);
-        finish_recall(relay, now, &recall, rows);
+        relay.finish_recall(now, &recall, rows);
         rows
     }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use consign_core::leader::sequence;
-use consign_core::leader::sequence::{Fetched, InSequence, Page, PageDecision, Read};
+use consign_core::leader::sequence::{Fetched, Page, PageDecision, Read};
+use consign_core::leader::{Leader, sequence};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::Claimed;
 
@@ -30,7 +30,7 @@ impl SimStore {
         &mut self,
         log: &mut RunLog,
         request: &ClaimRequest,
-        mut leader: InSequence<'_>,
+        leader: &mut Leader,
         leader_token: u128,
     ) -> Fetch {
         let (read, rows) = loop {

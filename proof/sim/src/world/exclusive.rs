@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::leader::sequence::{Fetched, InSequence};
+use consign_core::leader::sequence::Fetched;
 use consign_core::leader::{Held, Leader};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
@@ -135,8 +135,7 @@ impl World {
         let Some(leader_token) = owner.token(now) else { return Some(Claimed::default()) };
 
         if let Some(facts) = &mut self.order {
-            return match self.store.fetch_in_sequence(&mut self.log, request, InSequence(owner), leader_token)
-            {
+            return match self.store.fetch_in_sequence(&mut self.log, request, owner, leader_token) {
                 Fetch::Wait(claimed) => Some(claimed),
                 Fetch::Fenced => None,
                 Fetch::Rows(mut fetched, skipped) => {
@@ -159,9 +158,8 @@ impl World {
     pub(super) fn plan_writes(&mut self, relay: usize, batch: &SettleBatch) -> Vec<RowWrite> {
         let LeaderState { owner, settles_read, .. } = &mut self.slots[relay].leader;
         let leader_token = owner.token(self.log.now);
-        let leader = InSequence(owner);
-        let write = |one: &Settlement| match leader_token.zip(leader.unclaimed(one)) {
-            _ if !leader.needs_write(one) => RowWrite::None,
+        let write = |one: &Settlement| match leader_token.zip(owner.unclaimed(one)) {
+            _ if !owner.needs_write(one) => RowWrite::None,
             Some((leader_token, (checksum, _))) => RowWrite::Unclaimed { leader_token, checksum },
             None => RowWrite::Claimed,
         };
@@ -200,7 +198,7 @@ impl World {
                 }
                 Some((leader_token, TakenRows::BySequence(mut fetched))) => {
                     fetched.taken.0 = std::mem::take(claimed);
-                    *claimed = InSequence(owner).receive(now, leader_token, fetched);
+                    *claimed = owner.receive_in_sequence(now, leader_token, fetched);
                 }
                 None => {}
             },
@@ -209,7 +207,7 @@ impl World {
                 if *settles_read && answers.contains(&Settled::Fenced) {
                     owner.record_foreign_writer(now);
                 }
-                batch.settlements.iter().for_each(|one| InSequence(owner).settled(one));
+                batch.settlements.iter().for_each(|one| owner.settled(one));
             }
             Input::SettleFailed(_, StoreError::Data(_) | StoreError::Mismatch(_)) => {
                 owner.record_foreign_writer(now);
@@ -223,7 +221,7 @@ impl World {
         let now = self.log.now;
         let LeaderState { owner, .. } = &mut self.slots[relay].leader;
         if let Some(token) = owner.token(now).filter(|_| owner.is_idle()) {
-            let unfinished = InSequence(owner).leaves_duplicates(now);
+            let unfinished = owner.leaves_duplicates(now);
             self.store.prolong(now, token, Duration::ZERO, unfinished);
             self.log.met.meet(Met::OwnerLeft);
         }

@@ -2,17 +2,16 @@
 //! (`route_wait.rs`), and for an HTTP destination that is slow or down. The relay's caller runs a recall, and finds the
 //! rows by their `last_error`.
 //!
-//! After each step of the engine, the caller (`consign/src/relay/recalls.rs`) asks [`poll_recall`], updates the
-//! rows, and reports their number to [`finish_recall`]. These are functions, so that they stay out of the public
-//! API of [`Relay`].
+//! After each step of the engine, the caller (`consign/src/relay/recalls.rs`) asks [`Relay::poll_recall`], updates the
+//! rows, and reports their number to [`Relay::finish_recall`].
 //!
 //! *Waking* is a recall of the rows that wait for the end of an outage: a `Recovery`. It is not
 //! [`Input::Wakeup`], which only prompts a claim.
 //!
 //! A long postponement is safe only if a recall can end it, so the caller opts in as far as its table allows:
 //!
-//! - If the table has `last_error`, it calls [`poll_recall`]. That enables the recalls for a slow destination.
-//! - If that column is also long enough for the mark of a waiting row, it calls [`allow_waking`] too.
+//! - If the table has `last_error`, it calls [`Relay::poll_recall`]. That enables the recalls for a slow destination.
+//! - If that column is also long enough for the mark of a waiting row, it calls [`Relay::allow_waking`] too.
 
 use std::time::Duration;
 
@@ -125,10 +124,10 @@ impl Recall {
     }
 }
 
-/// [`poll_recall`] sets `Running`, [`finish_recall`] sets `Unclaimed`, and the next successful claim sets `Ready`.
+/// [`Relay::poll_recall`] sets `Running`, [`Relay::finish_recall`] sets `Unclaimed`, and the next successful claim sets `Ready`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecallState {
-    /// The caller has never called [`poll_recall`].
+    /// The caller has never called [`Relay::poll_recall`].
     Impossible,
     Ready,
     Running,
@@ -146,38 +145,40 @@ pub(crate) enum Waits {
     UntilWoken,
 }
 
-/// Declares that the table keeps the mark of a waiting row, and that the caller calls [`poll_recall`] after each step.
-pub fn allow_waking<D: RandomSource>(relay: &mut Relay<D>) {
-    if relay.waits == Waits::Short {
-        relay.waits = Waits::UntilWoken;
-        relay.wake_route(AwaitedRoute::Any);
-    }
-}
-
-/// Returns the recall that the caller should run now, and then pass to [`finish_recall`]. A relay postpones rows by a
-/// provider's speed only after the first call of this function.
-pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic) -> Option<Recall> {
-    if relay.recall == RecallState::Impossible {
-        relay.recall = RecallState::Ready;
-    }
-    if relay.recall == RecallState::Running || relay.phase != RelayPhase::Running {
-        return None;
-    }
-    let recall = relay.start_policy_recall(now).or_else(|| relay.start_route_recall())?;
-    relay.recall = RecallState::Running;
-    Some(recall)
-}
-
-/// Records that a recall has made `rows` rows due, and claims them.
-pub fn finish_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, recall: &Recall, rows: u32) {
-    relay.recall = RecallState::Unclaimed;
-    match &recall.awaited {
-        Awaited::Destination(name) => relay.finish_waking(now, name, rows),
-        Awaited::Capacity(name, event_type) => {
-            relay.finish_surplus_recall(name, event_type.as_deref(), rows < recall.rows_max());
+impl<D: RandomSource> Relay<D> {
+    /// Declares that the table keeps the mark of a waiting row, and that the caller calls [`Relay::poll_recall`] after each step.
+    pub fn allow_waking(&mut self) {
+        if self.waits == Waits::Short {
+            self.waits = Waits::UntilWoken;
+            self.wake_route(AwaitedRoute::Any);
         }
-        Awaited::Handler(_) => {}
-        Awaited::Route(route) => relay.finish_route_recall(route, rows),
     }
-    relay.handle(now, Input::Wakeup);
+
+    /// Returns the recall that the caller should run now, and then pass to [`Relay::finish_recall`]. A relay postpones rows by a
+    /// provider's speed only after the first call of this function.
+    pub fn poll_recall(&mut self, now: Monotonic) -> Option<Recall> {
+        if self.recall == RecallState::Impossible {
+            self.recall = RecallState::Ready;
+        }
+        if self.recall == RecallState::Running || self.phase != RelayPhase::Running {
+            return None;
+        }
+        let recall = self.start_policy_recall(now).or_else(|| self.start_route_recall())?;
+        self.recall = RecallState::Running;
+        Some(recall)
+    }
+
+    /// Records that a recall has made `rows` rows due, and claims them.
+    pub fn finish_recall(&mut self, now: Monotonic, recall: &Recall, rows: u32) {
+        self.recall = RecallState::Unclaimed;
+        match &recall.awaited {
+            Awaited::Destination(name) => self.finish_waking(now, name, rows),
+            Awaited::Capacity(name, event_type) => {
+                self.finish_surplus_recall(name, event_type.as_deref(), rows < recall.rows_max());
+            }
+            Awaited::Handler(_) => {}
+            Awaited::Route(route) => self.finish_route_recall(route, rows),
+        }
+        self.handle(now, Input::Wakeup);
+    }
 }

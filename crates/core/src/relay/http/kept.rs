@@ -4,9 +4,9 @@
 //! or closes, and for [`SLOT_KEPT_MAX`] at most. The timeout is judged like any other, and the row goes back to its table,
 //! because its lease is ending. The relay does not push that event again while the slot is kept.
 //!
-//! Only the adapter knows whether a connection is still open. The relay's caller asks it about each [`running_push`] that
-//! has timed out, calls [`keep_slot`] before it reports that timeout, and later calls [`free_slot`]. These are functions,
-//! so that they stay out of the public API of [`Relay`].
+//! Only the adapter knows whether a connection is still open. The relay's caller asks it about each
+//! [`Relay::running_push`] that has timed out, calls [`Relay::keep_slot`] before it reports that timeout, and later calls
+//! [`Relay::free_slot`].
 
 use std::time::Duration;
 
@@ -110,52 +110,50 @@ impl<D: RandomSource> Relay<D> {
             Waits::Short => String::new(),
         }
     }
-}
 
-/// Returns the destination and the event of a publish in flight, if it is a push.
-pub fn running_push<D: RandomSource>(
-    relay: &Relay<D>,
-    id: PublishId,
-) -> Option<(&DestinationName, &EventId)> {
-    let publish = relay.destinations.values().find_map(|destination| destination.in_flight.get(&id))?;
-    let name = &publish.route.destination;
-    let event = &publish.pending.event;
-    (!relay.destinations[name].policy.is_broker() && relay.routes.is_push(event, name))
-        .then_some((name, &event.id))
-}
+    /// Returns the destination and the event of a publish in flight, if it is a push.
+    pub fn running_push(&self, id: PublishId) -> Option<(&DestinationName, &EventId)> {
+        let publish = self.destinations.values().find_map(|destination| destination.in_flight.get(&id))?;
+        let name = &publish.route.destination;
+        let event = &publish.pending.event;
+        (!self.destinations[name].policy.is_broker() && self.routes.is_push(event, name))
+            .then_some((name, &event.id))
+    }
 
-/// Records that the connection of a push is still open after its timeout. A push in the extra slot counts as kept too.
-/// The extra slot then serves the remaining types, so a second hanging type cannot take it again and again.
-pub fn keep_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId) {
-    let Some((name, event)) = running_push(relay, id).filter(|_| !Safeguard::KeptSlot.is_disabled_by_test())
-    else {
-        return;
-    };
-    let slot = KeptSlot { event: event.clone(), ends: now.plus(SLOT_KEPT_MAX) };
-    let http = relay.http(&name.clone());
+    /// Records that the connection of a push is still open after its timeout. A push in the extra slot counts as kept too.
+    /// The extra slot then serves the remaining types, so a second hanging type cannot take it again and again.
+    pub fn keep_slot(&mut self, now: Monotonic, id: PublishId) {
+        let Some((name, event)) =
+            self.running_push(id).filter(|_| !Safeguard::KeptSlot.is_disabled_by_test())
+        else {
+            return;
+        };
+        let slot = KeptSlot { event: event.clone(), ends: now.plus(SLOT_KEPT_MAX) };
+        let http = self.http(&name.clone());
 
-    http.expire_kept_slots(now);
-    http.kept.insert(id, slot);
-}
+        http.expire_kept_slots(now);
+        http.kept.insert(id, slot);
+    }
 
-/// Records that the connection of a push has answered or closed after its timeout.
-///
-/// A success shows that the handlers work. It cannot make the row SENT, because the lease has ended. The adapter has
-/// stored the answer for the row's next claim, so that row is recalled, and goes ahead of the backlog.
-pub fn free_slot<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId, outcome: &Outcome) {
-    for destination in relay.destinations.values_mut() {
-        let Policy::Http(http) = &mut destination.policy else { continue };
-        let Some(slot) = http.kept.remove(&id) else { continue };
-        let call = http.calls.remove(&id).expect("the call of a kept slot stays");
-        http.schedule.invalidate();
+    /// Records that the connection of a push has answered or closed after its timeout.
+    ///
+    /// A success shows that the handlers work. It cannot make the row SENT, because the lease has ended. The adapter has
+    /// stored the answer for the row's next claim, so that row is recalled, and goes ahead of the backlog.
+    pub fn free_slot(&mut self, now: Monotonic, id: PublishId, outcome: &Outcome) {
+        for destination in self.destinations.values_mut() {
+            let Policy::Http(http) = &mut destination.policy else { continue };
+            let Some(slot) = http.kept.remove(&id) else { continue };
+            let call = http.calls.remove(&id).expect("the call of a kept slot stays");
+            http.schedule.invalidate();
 
-        if matches!(outcome, Outcome::Confirmed(_)) {
-            destination.circuit.record_response(now);
-            http.record_response(now, call);
-            if relay.waits == Waits::UntilWoken && !Safeguard::LateRecall.is_disabled_by_test() {
-                http.waking.record_late_success(now, slot.event, relay.queued_settlements);
+            if matches!(outcome, Outcome::Confirmed(_)) {
+                destination.circuit.record_response(now);
+                http.record_response(now, call);
+                if self.waits == Waits::UntilWoken && !Safeguard::LateRecall.is_disabled_by_test() {
+                    http.waking.record_late_success(now, slot.event, self.queued_settlements);
+                }
             }
         }
+        self.handle(now, Input::Timer);
     }
-    relay.handle(now, Input::Timer);
 }

@@ -8,7 +8,6 @@ use consign_core::event::{Event, EventId};
 use consign_core::lease::ClaimRequest;
 use consign_core::outcome::{Outcome, answer_reason};
 use consign_core::ports::{Claimed, Readiness, StoreError};
-use consign_core::relay::failures::recall::{allow_waking, finish_recall, poll_recall};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits, RouteTable};
@@ -63,16 +62,16 @@ impl Process for RelayProcess {
         let settings = RelaySettings { retry, ..RelaySettings::default() };
         let leader = SourceLeader::new(settings.order, settings.held_max());
         let mut engine = Relay::new(settings, routes, Seeded::new(7), traffic.now);
-        allow_waking(&mut engine);
+        engine.allow_waking();
         engine.handle(traffic.now, Input::Readiness(name, Readiness::Accepting));
         Self { rule, engine, leader }
     }
 
     fn work(&mut self, traffic: &mut Traffic) {
         self.engine.handle(traffic.now, Input::Timer);
-        if let Some(recall) = poll_recall(&mut self.engine, traffic.now) {
+        if let Some(recall) = self.engine.poll_recall(traffic.now) {
             let rows = traffic.recall(&recall);
-            finish_recall(&mut self.engine, traffic.now, &recall, rows);
+            self.engine.finish_recall(traffic.now, &recall, rows);
         }
         while let Some(command) = self.engine.next_command() {
             let has_source_table = self.rule == Rule::Stall;

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use consign_core::relay::Input;
-use consign_core::relay::failures::recall::allow_waking;
 use consign_core::retry::RetryPolicy;
 use consign_core::route::RouteTable;
 use consign_core::systemic::SystemicFailure;
@@ -57,7 +56,7 @@ fn ten_minutes_without_a_binding_update_each_row_at_most_twenty_times() {
 #[test]
 fn rows_of_different_ages_share_few_delays_and_so_few_statements() {
     let mut harness = Harness::publishing(5);
-    allow_waking(&mut harness.relay);
+    harness.relay.allow_waking();
     harness.complete_all("e", 0..5, &unroutable());
     harness.settle_all();
     harness.pass(seconds(50));

@@ -6,8 +6,6 @@ use std::time::Duration;
 use consign_core::lease::{Publish, PublishId};
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::{Claimed, Readiness, StoreError};
-use consign_core::relay::failures::recall::{allow_waking, finish_recall, poll_recall};
-use consign_core::relay::http::kept::{free_slot, keep_slot};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits, RouteTable};
@@ -115,7 +113,7 @@ impl System {
     pub fn start_relay(&mut self, routes: RouteTable) {
         let settings = RelaySettings { retry: self.retry, ..RelaySettings::default() };
         let mut relay = Relay::new(settings, routes, Seeded::new(7 + self.relays.len() as u64), self.now);
-        allow_waking(&mut relay);
+        relay.allow_waking();
         relay.handle(self.now, Input::Readiness(app(), Readiness::Accepting));
         self.relays.push(relay);
     }
@@ -143,13 +141,13 @@ impl System {
             relay.handle(self.now, Input::Timer);
             for (_, id, outcome) in self.hanging.extract_if(.., |(end, ..)| *end <= self.now) {
                 if self.running.iter().any(|(_, running, _)| *running == id) {
-                    keep_slot(&mut relay, self.now, id);
+                    relay.keep_slot(self.now, id);
                 }
                 relay.handle(self.now, Input::Outcome(id, outcome));
             }
             for (_, id, row) in self.running.extract_if(.., |(end, ..)| *end <= self.now) {
                 self.delivered.push(row);
-                free_slot(&mut relay, self.now, id, &confirmed());
+                relay.free_slot(self.now, id, &confirmed());
             }
             self.recall(&mut relay);
             while let Some(command) = relay.next_command() {
@@ -162,7 +160,7 @@ impl System {
     }
 
     fn recall(&mut self, relay: &mut Relay<Seeded>) {
-        let Some(recall) = poll_recall(relay, self.now) else { return };
+        let Some(recall) = relay.poll_recall(self.now) else { return };
         let is_recalled = |(due, id): &(Monotonic, usize)| {
             *due > self.now && recall.matches(self.rows[*id].event_type, &self.rows[*id].last_error)
         };
@@ -170,7 +168,7 @@ impl System {
             self.pending.extract_if(.., is_recalled).take(recall.rows_max() as usize).collect();
         self.updates += rows.len();
         self.pending.extend(rows.iter().map(|(_, id)| (self.now, *id)));
-        finish_recall(relay, self.now, &recall, rows.len().try_into().unwrap());
+        relay.finish_recall(self.now, &recall, rows.len().try_into().unwrap());
     }
 
     fn answer(&mut self, command: Command) -> Input {

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_core::relay::failures::recall::{finish_recall, poll_recall};
 use consign_core::relay::{Input, RelaySettings};
 use consign_core::route::{DestinationName, Limits};
 use consign_core::settle::{Settled, Transition};
@@ -57,13 +56,13 @@ impl Backlog {
     fn answer_as_store(&mut self) {
         let Self { harness, table, sent, updates, hides_surplus } = self;
         let now = harness.now;
-        if let Some(recall) = poll_recall(&mut harness.relay, now) {
+        if let Some(recall) = harness.relay.poll_recall(now) {
             let limit = if *hides_surplus { 0 } else { recall.rows_max() as usize };
             let recalled: Vec<_> = table.extract_if(.., |(due, _)| *due > now).take(limit).collect();
             let rows = recalled.len();
             table.extend(recalled.into_iter().map(|(_, id)| (now, id)));
             *updates += rows;
-            finish_recall(&mut harness.relay, now, &recall, rows.try_into().unwrap());
+            harness.relay.finish_recall(now, &recall, rows.try_into().unwrap());
             harness.feed(Input::Timer);
         }
         if let Some(limit) = harness.claims.front().map(|request| request.limit as usize) {

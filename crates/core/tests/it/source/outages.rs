@@ -1,6 +1,6 @@
 //! The order of a leader's rows while the database, a destination, a partition or a route fails.
 
-use consign_core::leader::sequence::{Fetched, InSequence};
+use consign_core::leader::sequence::Fetched;
 use consign_core::leader::{Held, Leader};
 use consign_core::outcome::{Outcome, partition_reason};
 use consign_core::ports::Claimed;
@@ -233,7 +233,6 @@ fn exclusive_mode_writes_a_waiting_row_only_when_its_error_changes() {
     let mut leader = Leader::new(10);
     let until = relay.now.plus(seconds(100));
     leader.begin(LEASE_TOKEN, until, false);
-    let mut leader = InSequence(&mut leader);
 
     let writes = [no_leader(), no_leader(), unroutable(), unroutable(), confirmed()].map(|outcome| {
         relay.pass(seconds(5));
@@ -243,7 +242,7 @@ fn exclusive_mode_writes_a_waiting_row_only_when_its_error_changes() {
         let claimed = Claimed { claims: vec![row("e", "a").claim(&request)], ..Claimed::default() };
         let fetched =
             Fetched { taken: (claimed, vec![("e".into(), held)]), sequences: vec![1], ..Fetched::default() };
-        relay.feed(Input::Claimed(leader.receive(relay.now, LEASE_TOKEN, fetched)));
+        relay.feed(Input::Claimed(leader.receive_in_sequence(relay.now, LEASE_TOKEN, fetched)));
         relay.complete("e", outcome);
         relay.wait_for_settle();
         let settlement = &relay.settles[0].settlements[0];

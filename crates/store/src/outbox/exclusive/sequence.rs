@@ -5,7 +5,7 @@
 //! the rows stay NEW. If a row may be locked, has a large payload or needs a claim, a transaction locks the page's
 //! rows and reads them again.
 //!
-//! [`InSequence`] makes the decisions, and `core/src/leader/sequence.rs` explains its terms. In short, a *pass* is
+//! The leader makes the decisions, and `core/src/leader/sequence.rs` explains its terms. In short, a *pass* is
 //! one scan of the due rows, and its *horizon* is the sequence at which it ends. A *stray claim* is a SENDING row
 //! that this leader has not claimed.
 
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Instant;
 
-use consign_core::leader::sequence::{Fetched, InSequence, Page, PageDecision, Plan, Read};
+use consign_core::leader::sequence::{Fetched, Page, PageDecision, Plan, Read};
 use consign_core::leader::{FetchMode, Held};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
@@ -151,11 +151,11 @@ impl SequenceFetch {
         };
 
         let now = this.leadership.now();
-        Ok(InSequence(&mut this.leadership.leader()).receive(now, this.leader_token, fetched))
+        Ok(this.leadership.leader().receive_in_sequence(now, this.leader_token, fetched))
     }
 
     fn plan(&self) -> Plan {
-        InSequence(&mut self.leadership.leader()).plan_read(self.leadership.now(), &self.request)
+        self.leadership.leader().plan_read(self.leadership.now(), &self.request)
     }
 
     /// Follows the leader's plans until one reads a page or says to wait. Takes the page's rows unless they need
@@ -171,7 +171,7 @@ impl SequenceFetch {
                 Plan::FindHorizon => {
                     let row = query(&self.statements.horizon).fetch_optional(session).await?;
                     let horizon = row.map(|row| row.get("position")).transpose()?;
-                    InSequence(&mut self.leadership.leader()).set_horizon(horizon);
+                    self.leadership.leader().set_horizon(horizon);
                 }
                 Plan::Read(read) => match self.read_page(session, read).await? {
                     Some(page) => break page,
@@ -217,17 +217,13 @@ impl SequenceFetch {
             took: began.elapsed(),
         };
 
-        if page.has_stray_claims == Some(true)
-            && !InSequence(&mut leadership.leader()).has_seen_stray_claims()
-        {
+        if page.has_stray_claims == Some(true) && !leadership.leader().has_seen_stray_claims() {
             tracing::warn!(
                 relay = leadership.relay,
                 "to keep the order, the leader waits until the events of an earlier claim are settled or their lease expires"
             );
         }
-        if InSequence(&mut leadership.leader()).review_page(leadership.now(), request, page)
-            == PageDecision::Discard
-        {
+        if leadership.leader().review_page(leadership.now(), request, page) == PageDecision::Discard {
             return Ok(None);
         }
 
@@ -300,8 +296,7 @@ impl SequenceFetch {
 
         // The page ends before the first locked row that the leader still waits for. Earlier locked rows are
         // skipped.
-        let awaited =
-            InSequence(&mut self.leadership.leader()).awaited_lock(self.leadership.now(), &locked_by_others);
+        let awaited = self.leadership.leader().awaited_lock(self.leadership.now(), &locked_by_others);
         let before_awaited =
             &page.rows[..page.rows.partition_point(|row| awaited.is_none_or(|end| row.sequence < end))];
         if let Some(row) =

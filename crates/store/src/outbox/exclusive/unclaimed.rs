@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::leader::sequence::InSequence;
 use consign_core::ports::StoreError;
 
 use super::LeaderTable;
@@ -89,9 +88,8 @@ impl Unclaimed {
         table: Arc<LeaderTable>,
         lease: Duration,
     ) -> Option<Arc<Self>> {
-        let mut leader = leadership.leader();
+        let leader = leadership.leader();
         let leader_token = leader.token(leadership.now())?;
-        let leader = InSequence(&mut leader);
         let rows: Vec<_> = batch.settlements.iter().map(|settlement| leader.unclaimed(settlement)).collect();
         rows.iter().any(Option::is_some).then(|| Arc::new(Self { table, leader_token, lease, rows }))
     }

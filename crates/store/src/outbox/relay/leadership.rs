@@ -17,7 +17,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use consign_core::leader::Leader;
-use consign_core::leader::sequence::InSequence;
 use consign_core::ports::StoreError;
 use consign_core::time::Monotonic;
 use futures_util::FutureExt;
@@ -201,7 +200,7 @@ impl Leadership {
     pub(in crate::outbox) async fn resign(&self) -> Result<(), StoreError> {
         // A leader *inherits* the rows that a crashed predecessor may have published. If some are left, the next
         // leader must see a crash too, so that it flags those rows as possible duplicates.
-        let has_inherited_rows = InSequence(&mut self.leader()).leaves_duplicates(self.now());
+        let has_inherited_rows = self.leader().leaves_duplicates(self.now());
         self.change_lease(if has_inherited_rows { LeaseChange::Expire } else { LeaseChange::Release }).await
     }
 
