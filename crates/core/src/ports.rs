@@ -54,23 +54,23 @@ pub struct Claimed {
     pub malformed: Vec<Settlement>,
     /// True when more rows were due than the request allowed.
     pub more: bool,
-    /// Number of due rows that were postponed because they cannot be published yet. A leader also counts
-    /// other work that uncovers further rows, such as finishing a scan.
+    /// Number of due rows that were postponed because they cannot be published yet.
     pub deferred: usize,
+    /// The amount of a leader's other work that uncovers further rows, such as finishing a scan.
+    pub other_steps: usize,
 }
 
 impl Claimed {
     /// Returns how much work the claim has done. The relay claims again at once if this is above zero and `more` is
     /// set. Otherwise it waits for its poll interval.
     pub(crate) fn progress(&self) -> usize {
-        self.claims.len() + self.malformed.len() + self.deferred
+        self.claims.len() + self.malformed.len() + self.deferred + self.other_steps
     }
 
     /// Makes the relay claim again at once, even if this claim has no rows.
     pub(crate) fn request_next_claim(&mut self) {
         self.more = true;
-        // A field of its own would break the stores of other crates, which construct this struct.
-        self.deferred += 1;
+        self.other_steps += 1;
     }
 }
 

@@ -318,7 +318,7 @@ impl SourceLeader {
         }
 
         // These claims do not reach the engine. Count them as progress, so that it does not pause in a backlog.
-        review.claimed.deferred += review.decided.len();
+        review.claimed.other_steps += review.decided.len();
         review
     }
 

@@ -168,7 +168,7 @@ impl SourceScan<'_> {
         let may_have_rows_beyond_horizon = pass.horizon.is_some() && pass.phase != PassPhase::InBacklog;
         let has_more_work = is_next_pass_waiting || rows_suspected > 0 || may_have_rows_beyond_horizon;
         let deferred = rows_read - claims.len();
-        let mut claimed = Claimed { more: is_full || has_more_work, deferred, claims, malformed: Vec::new() };
+        let mut claimed = Claimed { more: is_full || has_more_work, deferred, claims, ..Claimed::default() };
         if has_more_work && claimed.claims.is_empty() {
             claimed.request_next_claim();
         }

@@ -6,8 +6,7 @@
 //! then, it gets the same claim if that has no events, and otherwise the whole next claim.
 //!
 //! The result of a claim, [`Claimed`], also paces the relay engine. The engine claims again at once if `more` is
-//! set and the claim has made progress. Progress is any claimed row, or a count in `deferred`, which a leader also
-//! raises for work that yields no row.
+//! set and the claim has made progress. Progress is any claimed or postponed row, or a count in `other_steps`.
 
 use std::time::Duration;
 
@@ -93,6 +92,7 @@ impl Turns {
         // If the source table has asked for another claim at once, keep that request.
         claimed.more |= self.source_result.more;
         claimed.deferred += self.source_result.deferred;
+        claimed.other_steps += self.source_result.other_steps;
     }
 
     /// Makes the retry table due at once, because the leader has written to it.

@@ -119,8 +119,7 @@ impl<D: RandomSource> Relay<D> {
 
         let rows = claimed.claims.len() + claimed.malformed.len();
         self.totals.claimed += rows as u64;
-        // Postponed rows count as progress, because they uncover the rows behind them.
-        let progress = rows + claimed.deferred;
+        let progress = claimed.progress();
         self.poll = if progress == 0 {
             self.settings.bounded_poll(self.poll * 2)
         } else {

@@ -154,7 +154,7 @@ impl ClaimLimit {
         let bytes: usize = claimed.claims.iter().map(Claim::weight).sum();
         let fitting =
             bytes_max.saturating_mul(claimed.claims.len()).checked_div(bytes).map_or(u32::MAX, narrow);
-        let handled = narrow(claimed.claims.len() + claimed.malformed.len() + claimed.deferred);
+        let handled = narrow(claimed.progress());
         self.rows = self.rows.max(handled.saturating_mul(Self::FACTOR)).min(fitting).max(1);
     }
 
