@@ -41,6 +41,14 @@ pub enum Outcome {
         /// The delay that the destination requested.
         retry_after: Option<Duration>,
     },
+    /// One part of the destination failed, and certainly did not accept the message. The relay counts no attempt,
+    /// and keeps publishing to the other parts.
+    PartRefused {
+        /// The kind of that part.
+        part: Part,
+        /// What is wrong with it.
+        cause: String,
+    },
     /// The destination may or may not have accepted the message.
     Unknown(UnknownReason),
     /// An HTTP provider rejected the request. Its answer is stored if the row is dead-lettered.
@@ -59,6 +67,25 @@ pub enum Outcome {
         /// When to check again; `None` if an operator must decide.
         again: Option<Duration>,
     },
+}
+
+/// A part of a destination that can fail alone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// A partition, a topic or one server of a cluster, which is unavailable or denies access.
+    Partition,
+    /// The queue behind a route key, which takes no events for now. The relay slows down that route.
+    Route,
+}
+
+impl Part {
+    /// Returns the text for the row's `last_error`.
+    pub fn describe(self, cause: &str) -> String {
+        match self {
+            Self::Partition => FailureReason::PartitionUnavailable(cause).into(),
+            Self::Route => FailureReason::RouteRefused(cause).into(),
+        }
+    }
 }
 
 /// Evidence that a destination accepted a message. Each variant needs data that only a confirmation carries.
@@ -112,6 +139,9 @@ pub enum UnknownReason {
     ChannelClosed(String),
     /// The broker's response proves neither that the message is stored nor that it was dropped.
     Inconclusive(String),
+    /// One [partition](Part::Partition) failed after it may have received the message. The relay counts no attempt,
+    /// and keeps publishing to the other partitions.
+    PartitionFailed(String),
     /// The relay stopped waiting, for instance at the end of its drain.
     Abandoned,
     /// A provider or its gateway reported a server error. The call may still have had an effect.
@@ -130,6 +160,9 @@ impl fmt::Display for UnknownReason {
             Self::ConnectionLost(reason) => write!(formatter, "connection lost: {reason}"),
             Self::ChannelClosed(reason) => write!(formatter, "channel closed: {reason}"),
             Self::Inconclusive(answer) => write!(formatter, "inconclusive response: {answer}"),
+            Self::PartitionFailed(cause) => {
+                write!(formatter, "inconclusive response: {}", FailureReason::PartitionUnavailable(cause))
+            }
             Self::Answered { status, retry_after: None } => {
                 FailureReason::Answered(&status.to_string()).fmt(formatter)
             }
@@ -185,12 +218,6 @@ pub fn answer_reason(status: u16, remark: &str, body: &[u8]) -> String {
 /// Strips the response body that [`answer_reason`] appended, because logs must not contain bodies.
 pub fn without_body(reason: &str) -> &str {
     reason.split_once(BEFORE_BODY).map_or(reason, |(before, _)| before)
-}
-
-/// Marks the reason of an [`Outcome::Refused`] or [`UnknownReason::Inconclusive`] as the failure of one partition
-/// of the destination. The relay counts no attempt, and keeps publishing to the other partitions.
-pub fn partition_reason(cause: &str) -> String {
-    FailureReason::PartitionUnavailable(cause).into()
 }
 
 /// Identifies a broker channel. A reopened channel gets a new id, so its delivery tags stay distinct.

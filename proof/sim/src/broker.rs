@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use consign_core::event::Event;
 use consign_core::failure::FailureReason;
-use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
+use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Part, Proof, UnknownReason};
 use consign_core::time::Monotonic;
 
 use std::num::NonZeroU64;
@@ -76,7 +76,7 @@ pub fn connection_lost() -> Outcome {
 
 /// Returns the outcome for a nack that concerns only the message's route.
 pub(crate) fn queue_full() -> Outcome {
-    Outcome::Refused { reason: FailureReason::RouteRefused("nack").into(), retry_after: None }
+    Outcome::PartRefused { part: Part::Route, cause: "nack".into() }
 }
 
 /// Returns whether a route is paused for [`queue_full`], which opens no circuit.

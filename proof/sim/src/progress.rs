@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_core::outcome::{Outcome, partition_reason};
+use consign_core::outcome::{Outcome, Part};
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, DeadHead, Input, Order, Relay, RelaySettings};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
@@ -82,7 +82,7 @@ impl FailingRoute {
             }
             LastingFault::MissingQueue => Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() },
             LastingFault::UnavailablePartition => {
-                Outcome::Refused { reason: partition_reason("no leader"), retry_after: None }
+                Outcome::PartRefused { part: Part::Partition, cause: "no leader".into() }
             }
         };
         self.failed += 1;

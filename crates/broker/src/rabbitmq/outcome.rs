@@ -4,10 +4,7 @@
 //! them. Such an error is attributed to a message only if no other was in flight. Otherwise the outcome is unknown.
 
 use consign_amqp::{ChannelError, ChannelId, CloseReason, ClosedBy, NotSent, Verdict};
-use consign_core::failure::FailureReason;
-use consign_core::outcome::{
-    ChannelId as CoreChannelId, DeliveryTag, Outcome, Proof, UnknownReason, partition_reason,
-};
+use consign_core::outcome::{ChannelId as CoreChannelId, DeliveryTag, Outcome, Part, Proof, UnknownReason};
 
 /// Whether a message was the only one in flight, in which case an error can be attributed to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,9 +33,10 @@ pub(super) fn outcome(
             tag: DeliveryTag(tag),
         }),
         Verdict::Returned { code, text } => Outcome::Unroutable { code, text },
-        Verdict::Nacked => {
-            refused(FailureReason::RouteRefused("a queue is full or unavailable (basic.nack)").into())
-        }
+        Verdict::Nacked => Outcome::PartRefused {
+            part: Part::Route,
+            cause: "a queue is full or unavailable (basic.nack)".into(),
+        },
         Verdict::NotSent { reason: NotSent::Invalid(reason) } => Outcome::Rejected { reason },
         Verdict::NotSent { reason: NotSent::Unavailable(reason) } => refused(reason),
         Verdict::TimedOut { .. } => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
@@ -72,7 +70,9 @@ fn outcome_of_close(code: u16, text: String, sharing: Overlap) -> Outcome {
         }
         (Overlap::Alone, 404) => Outcome::Unroutable { code, text },
         // Topic permissions deny single routing keys, and the exchange still accepts the others.
-        (Overlap::Alone, 403) if text.contains("access to topic") => refused(partition_reason(&reason)),
+        (Overlap::Alone, 403) if text.contains("access to topic") => {
+            Outcome::PartRefused { part: Part::Partition, cause: reason }
+        }
         (Overlap::Alone, 403 | 506) => refused(reason),
         // Some brokers report a resource alarm as 406, which is not caused by the message.
         (Overlap::Alone, 406) if mentions_resources(&text) => refused(reason),
@@ -85,9 +85,9 @@ fn outcome_of_close(code: u16, text: String, sharing: Overlap) -> Outcome {
 }
 
 /// Returns whether the topic permissions have denied the message's routing key. That is the only refusal which this
-/// adapter marks with [`partition_reason`], as a failure that must not stop the other messages.
-pub(super) fn is_denied_key(outcome: &Outcome) -> bool {
-    matches!(outcome, Outcome::Refused { reason, .. } if matches!(FailureReason::parse(reason), FailureReason::PartitionUnavailable(_)))
+/// adapter reports for a partition.
+pub(super) const fn is_denied_key(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::PartRefused { part: Part::Partition, .. })
 }
 
 fn mentions_resources(text: &str) -> bool {
@@ -131,7 +131,7 @@ mod tests {
             alone(Verdict::Returned { code: 312, text: "NO_ROUTE".into() }),
             Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() }
         );
-        assert!(matches!(alone(Verdict::Nacked), Outcome::Refused { .. }));
+        assert!(matches!(alone(Verdict::Nacked), Outcome::PartRefused { part: Part::Route, .. }));
         let invalid = NotSent::Invalid("routing_key is 300 bytes long, the limit is 255".into());
         assert!(
             matches!(alone(Verdict::NotSent { reason: invalid }), Outcome::Rejected { reason } if reason.contains("routing_key"))

@@ -304,7 +304,7 @@ impl<'a, D> MeasuredPublish<'a, D> {
             Outcome::Unroutable { code: NO_SUBSCRIBER, .. } if !self.needs_subscriber => CONFIRMED,
             Outcome::Unroutable { .. } => UNROUTABLE,
             Outcome::Rejected { .. } | Outcome::Declined { .. } => REJECTED,
-            Outcome::Refused { .. } => REFUSED,
+            Outcome::Refused { .. } | Outcome::PartRefused { .. } => REFUSED,
             Outcome::Unknown(_) | Outcome::Doubtful { .. } => UNKNOWN,
         };
         if let (Outcome::Confirmed(_), Some(created)) = (outcome, self.created_at_micros) {

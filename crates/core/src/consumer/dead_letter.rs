@@ -193,6 +193,10 @@ where
                 self.report_news(&News::NotDead { key, why });
                 return Err(failed);
             }
+            Outcome::PartRefused { part, cause } => {
+                self.report_news(&News::NotDead { key, why: &part.describe(cause) });
+                return Err(failed);
+            }
             Outcome::Unknown(why) => {
                 self.report_news(&News::NotDead { key, why: &why.to_string() });
                 return Err(failed);

@@ -1,4 +1,4 @@
-//! Why an event was not sent. Reasons travel as text, in a released `Outcome` and in the column `last_error`. Only this
+//! Why an event was not sent. The column `last_error` stores a reason as text. Only this
 //! module writes or reads the parts of that text on which a decision depends.
 //!
 //! During an outage of an HTTP destination or a route, a reason may end with a *waiting mark*, such as
@@ -86,8 +86,7 @@ pub enum FailureReason<'a> {
     },
     /// Any other text.
     Other(&'a str),
-    /// The queue behind the event's route key takes no events for now. If a destination refuses an event with this
-    /// reason, the relay slows down only that route.
+    /// The queue behind the event's route key takes no events for now.
     RouteRefused(&'a str),
 }
 

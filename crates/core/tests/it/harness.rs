@@ -10,9 +10,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consign_core::event::{Aggregate, Event, EventId};
-use consign_core::failure::FailureReason;
 use consign_core::lease::{Claim, ClaimRequest, Publish, PublishId};
-use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
+use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Part, Proof, UnknownReason};
 use consign_core::ports::{Claimed, PublishMode, Readiness, StoreError};
 use consign_core::relay::{Command, Input, Relay, RelaySettings, Report};
 use consign_core::retry::RetryPolicy;
@@ -119,7 +118,7 @@ pub fn refused() -> Outcome {
 }
 
 pub fn queue_full() -> Outcome {
-    Outcome::Refused { reason: FailureReason::RouteRefused("nack").into(), retry_after: None }
+    Outcome::PartRefused { part: Part::Route, cause: "nack".into() }
 }
 
 pub fn timed_out() -> Outcome {

@@ -7,9 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::{Event, EventId, REPEAT};
-use consign_core::failure::FailureReason;
 use consign_core::lease::ClaimRequest;
-use consign_core::outcome::Outcome;
+use consign_core::outcome::{Outcome, Part};
 use consign_core::ports::Claimed;
 use consign_core::relay::{DeadHead, Input, Order, RelaySettings};
 use consign_core::settle::{Settled, Transition};
@@ -214,7 +213,6 @@ fn a_poison_message_that_probes_an_open_circuit_is_quarantined() {
 
 #[test]
 fn a_stall_yields_only_if_others_succeed_for_a_minute() {
-    let reason = FailureReason::PartitionUnavailable("no leader").to_string();
     for (others_succeed_for, transferred) in [(5, ""), (90, "1a")] {
         let mut source = Source::with_window(2, "1a");
 
@@ -222,7 +220,7 @@ fn a_stall_yields_only_if_others_succeed_for_a_minute() {
             source.pending.extend((second < others_succeed_for).then_some("2b"));
             source.work();
             for id in source.relay.in_flight_ids().into_iter().map(str::to_owned).collect::<Vec<_>>() {
-                let refusal = Outcome::Refused { reason: reason.clone(), retry_after: None };
+                let refusal = Outcome::PartRefused { part: Part::Partition, cause: "no leader".into() };
                 source.relay.complete(&id, if id == "1a" { refusal } else { confirmed() });
             }
         }
@@ -233,8 +231,10 @@ fn a_stall_yields_only_if_others_succeed_for_a_minute() {
 
 #[test]
 fn frequent_rewinds_do_not_keep_the_leader_from_a_row_behind_the_backlog() {
-    let reason = FailureReason::PartitionUnavailable("no leader").to_string();
-    let mut outcomes = [confirmed(), Outcome::Refused { reason, retry_after: None }].into_iter().cycle();
+    let mut outcomes =
+        [confirmed(), Outcome::PartRefused { part: Part::Partition, cause: "no leader".into() }]
+            .into_iter()
+            .cycle();
     let settings = RelaySettings { batch_rows: 10, window: 1, ..RelaySettings::default() };
     let mut source = Source::new(settings, Sequence::Serial, "999b");
     source.pending.extend((100..300).map(|place| &*format!("{place}a").leak()));

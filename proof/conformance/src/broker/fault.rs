@@ -197,7 +197,7 @@ pub async fn an_unreachable_broker_is_reported_unavailable_until_it_recovers<F: 
     assert!(matches!(known, Readiness::Unavailable(_)), "{known:?}");
     let outcome = publish_by(&fixture, event("refused", "{}"), fixture.bound_route(), SHORT_WAIT).await;
 
-    assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");
+    assert!(matches!(outcome, Outcome::Refused { .. } | Outcome::PartRefused { .. }), "{outcome:?}");
     eventually(TIMEOUT, || async { proxy.refused() > 0 }).await;
     proxy.heal();
     ready(&fixture).await;

@@ -110,7 +110,10 @@ pub(crate) fn assert_confirmed(outcome: &Outcome) {
 
 /// Asserts that the outcome is `Unknown`, or `Refused` if the message was certainly not sent.
 pub(crate) fn assert_unconfirmed(outcome: &Outcome) {
-    assert!(matches!(outcome, Outcome::Unknown(_) | Outcome::Refused { .. }), "{outcome:?}");
+    assert!(
+        matches!(outcome, Outcome::Unknown(_) | Outcome::Refused { .. } | Outcome::PartRefused { .. }),
+        "{outcome:?}"
+    );
 }
 
 /// Waits for the next delivery and panics on timeout.

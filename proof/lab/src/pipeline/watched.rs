@@ -137,7 +137,10 @@ impl<D: Destination> Destination for Watched<D> {
             Outcome::Confirmed(Proof::Answered(_)) => Action::Charged,
             Outcome::Confirmed(_) => Action::Confirmed,
             Outcome::Unroutable { .. } => Action::Unroutable,
-            Outcome::Declined { .. } | Outcome::Rejected { .. } | Outcome::Refused { .. } => Action::Refused,
+            Outcome::Declined { .. }
+            | Outcome::Rejected { .. }
+            | Outcome::Refused { .. }
+            | Outcome::PartRefused { .. } => Action::Refused,
             Outcome::Doubtful { again: Some(_), .. } => Action::Withheld,
             Outcome::Doubtful { again: None, .. } => Action::LeftToOperator,
             Outcome::Unknown(_) => Action::Unknown,

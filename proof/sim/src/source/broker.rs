@@ -1,8 +1,7 @@
 //! The broker. The messages of one connection arrive in the order in which they were sent, unless they are lost.
 
-use consign_core::failure::FailureReason;
 use consign_core::lease::PublishId;
-use consign_core::outcome::Outcome;
+use consign_core::outcome::{Outcome, Part};
 use consign_core::ports::{PublishMode, Readiness};
 use consign_core::relay::Input;
 use consign_core::route::DestinationName;
@@ -135,10 +134,9 @@ impl Scenario<'_> {
                 Symptom::Refusals => refused(None),
                 Symptom::FullQueue => queue_full(),
                 Symptom::Timeouts => timed_out(),
-                Symptom::PartitionUnavailable => Outcome::Refused {
-                    reason: FailureReason::PartitionUnavailable("no leader").to_string(),
-                    retry_after: None,
-                },
+                Symptom::PartitionUnavailable => {
+                    Outcome::PartRefused { part: Part::Partition, cause: "no leader".into() }
+                }
             },
             Kind::Poison => {
                 connection.closed_up_to = if is_shared { last_publish } else { connection.closed_up_to };

@@ -1,10 +1,10 @@
 //! Converts librdkafka's result for a record to an [`Outcome`] for the relay. The outcome of a failure depends on
 //! what the error is about ([`ErrorScope`]), and on whether the record may have reached a broker ([`RecordStage`]).
 //!
-//! A failure of only one partition or topic is marked with [`partition_reason`]. The relay then counts no attempt
+//! A failure of only one partition or topic concerns a [`Part::Partition`]. The relay then counts no attempt
 //! for the event, and keeps publishing the others.
 
-use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
+use consign_core::outcome::{Outcome, Part, Proof, UnknownReason};
 use rdkafka::error::RDKafkaErrorCode as Code;
 
 /// Whether librdkafka took the record. Once it has, no error proves that the record was not stored, because an
@@ -111,14 +111,14 @@ pub(super) fn outcome_of_failure(code: Code, topic: &str, stage: RecordStage) ->
             Outcome::Unroutable { code: Code::UnknownTopicOrPartition as u16, text: reason }
         }
         (ErrorScope::Partition, RecordStage::Unsent) | (ErrorScope::DeniedTopic, _) => {
-            refused(partition_reason(&reason))
+            partition_refused(reason)
         }
         (ErrorScope::DeniedCluster, _) | (ErrorScope::Producer, RecordStage::Unsent) => refused(reason),
         (ErrorScope::Partition | ErrorScope::MissingTopic, RecordStage::Sent) => {
-            inconclusive(partition_reason(&reason))
+            Outcome::Unknown(UnknownReason::PartitionFailed(reason))
         }
         (ErrorScope::Producer, RecordStage::Sent) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
-        (ErrorScope::Other, RecordStage::Sent) => inconclusive(reason),
+        (ErrorScope::Other, RecordStage::Sent) => Outcome::Unknown(UnknownReason::Inconclusive(reason)),
     }
 }
 
@@ -128,7 +128,8 @@ pub(super) fn outcome_of_failure(code: Code, topic: &str, stage: RecordStage) ->
 /// (`rd_kafka_dr_implicit_ack`), but a broker accepts any sequence number from a producer that is new to it.
 pub(super) fn outcome_of_delivery(topic: &str, partition: i32, offset: i64) -> Outcome {
     if offset < 0 {
-        return inconclusive(partition_reason(&format!("topic {topic}: the leader returned no offset")));
+        let cause = format!("topic {topic}: the leader returned no offset");
+        return Outcome::Unknown(UnknownReason::PartitionFailed(cause));
     }
     Outcome::Confirmed(Proof::Appended { partition, offset })
 }
@@ -137,9 +138,11 @@ pub(super) fn outcome_of_delivery(topic: &str, partition: i32, offset: i64) -> O
 /// not overtake its retry. Returns `None` if they may be sent.
 pub(super) fn outcome_behind(outcome: &Outcome) -> Option<Outcome> {
     match outcome {
-        Outcome::Refused { .. } | Outcome::Unroutable { .. } => Some(outcome.clone()),
+        Outcome::Refused { .. } | Outcome::PartRefused { .. } | Outcome::Unroutable { .. } => {
+            Some(outcome.clone())
+        }
         Outcome::Unknown(_) => {
-            Some(refused(partition_reason("an earlier record of the key was not confirmed")))
+            Some(partition_refused("an earlier record of the key was not confirmed".into()))
         }
         Outcome::Confirmed(_)
         | Outcome::Rejected { .. }
@@ -152,6 +155,6 @@ pub(super) fn refused(reason: impl Into<String>) -> Outcome {
     Outcome::Refused { reason: reason.into(), retry_after: None }
 }
 
-fn inconclusive(reason: String) -> Outcome {
-    Outcome::Unknown(UnknownReason::Inconclusive(reason))
+const fn partition_refused(cause: String) -> Outcome {
+    Outcome::PartRefused { part: Part::Partition, cause }
 }

@@ -1,7 +1,7 @@
 //! Converts a RocketMQ proxy's response to a send into an [`Outcome`] for the relay. An unknown code proves nothing
 //! about the message, so its outcome is unknown. The classic protocol shares [`SendFault`] with this file.
 
-use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
+use consign_core::outcome::{Outcome, Part, Proof, UnknownReason};
 use consign_rocketmq::{CallError, Code, Receipt};
 
 use super::accepted::StoredStatus;
@@ -59,7 +59,7 @@ fn outcome_of_code(code: Code, message: &str, accepted: &[StoredStatus]) -> Outc
         | Code::UNSUPPORTED
         | Code::VERSION_UNSUPPORTED => refused(text),
         // Permissions are granted for each topic.
-        Code::FORBIDDEN => refused(partition_reason(&text)),
+        Code::FORBIDDEN => Outcome::PartRefused { part: Part::Partition, cause: text },
         Code::INTERNAL_SERVER_ERROR => classify_by_text(code, message),
         _ => Outcome::Unknown(UnknownReason::Inconclusive(text)),
     }

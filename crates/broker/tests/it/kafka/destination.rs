@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use consign_broker::kafka::{ConnectOptions, DestinationOptions, SaslMechanism};
 use consign_core::event::Event;
-use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
+use consign_core::outcome::{Outcome, Part, Proof, UnknownReason};
 use consign_core::ports::{Destination, Readiness};
 use consign_testkit::proxy::Proxy;
 use consign_testkit::servers::{address, environment};
@@ -32,16 +32,13 @@ fn keyed(key: Option<&str>) -> Event {
 
 /// Returns how the relay treats the outcome.
 fn kind(outcome: &Outcome) -> &'static str {
-    let is_partition = |reason: &str| reason.starts_with(&partition_reason(""));
     match outcome {
         Outcome::Confirmed(_) => "confirmed",
         Outcome::Rejected { .. } => "rejected",
         Outcome::Unroutable { .. } => "unroutable",
-        Outcome::Refused { reason, .. } if is_partition(reason) => "waits, unsent",
+        Outcome::PartRefused { part: Part::Partition, .. } => "waits, unsent",
         Outcome::Refused { .. } => "refused",
-        Outcome::Unknown(UnknownReason::Inconclusive(reason)) if is_partition(reason) => {
-            "waits, perhaps sent"
-        }
+        Outcome::Unknown(UnknownReason::PartitionFailed(_)) => "waits, perhaps sent",
         Outcome::Unknown(UnknownReason::ConnectionLost(_)) => "lost",
         Outcome::Unknown(UnknownReason::Inconclusive(_)) => "counts",
         other => panic!("{other:?}"),

@@ -8,7 +8,7 @@ use consign_amqp::{ConnectOptions, FieldTable, FieldValue};
 use consign_broker::rabbitmq::{DestinationOptions, RabbitMqDestination};
 use consign_conformance::proxy::{Cut, Direction, Flow};
 use consign_core::event::Event;
-use consign_core::outcome::{Outcome, Proof, UnknownReason};
+use consign_core::outcome::{Outcome, Part, Proof, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -199,7 +199,7 @@ async fn a_publish_to_a_full_queue_fails() {
         let outcome = fixture.publish(&destination, event("e-1", "{}")).await;
 
         assert!(
-            matches!(&outcome, Outcome::Refused { reason, .. } if reason.contains("nack")),
+            matches!(&outcome, Outcome::PartRefused { part: Part::Route, cause } if cause.contains("nack")),
             "{outcome:?}"
         );
     }
@@ -218,7 +218,7 @@ async fn a_nack_does_not_mean_that_no_queue_took_the_message() {
 
         let outcome = fixture.publish(&destination, event("e-1", "{}")).await;
 
-        assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");
+        assert!(matches!(outcome, Outcome::PartRefused { part: Part::Route, .. }), "{outcome:?}");
         eventually("the message in the other queue", || async { other.ready().await == 1 }).await;
     }
 }

@@ -192,7 +192,10 @@ async fn messages_behind_an_unconfirmed_one_in_their_group_are_not_sent() {
 
     assert!(matches!(outcomes[0], Outcome::Rejected { .. }), "{outcomes:?}");
     // Two concurrent publishes can start in either order.
-    assert!(matches!(outcomes[1], Outcome::Refused { .. } | Outcome::Confirmed(_)), "{outcomes:?}");
+    assert!(
+        matches!(outcomes[1], Outcome::Refused { .. } | Outcome::PartRefused { .. } | Outcome::Confirmed(_)),
+        "{outcomes:?}"
+    );
     let later = fixture.publish(&destination, event("third", "{}")).await;
     assert!(is_confirmed(&later), "the group must accept later messages: {later:?}");
 }

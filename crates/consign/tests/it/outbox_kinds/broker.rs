@@ -4,9 +4,8 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use consign_core::event::Event;
-use consign_core::failure::FailureReason;
 use consign_core::lease::Publish;
-use consign_core::outcome::{Outcome, Proof, UnknownReason};
+use consign_core::outcome::{Outcome, Part, Proof, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
 use tokio::sync::{oneshot, watch};
 
@@ -43,7 +42,7 @@ pub fn refused() -> Outcome {
 }
 
 pub fn queue_full() -> Outcome {
-    Outcome::Refused { reason: FailureReason::RouteRefused("the queue is full").into(), retry_after: None }
+    Outcome::PartRefused { part: Part::Route, cause: "the queue is full".into() }
 }
 
 impl From<&Event> for Message {

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use crate::failure::FailureReason;
 use crate::lease::PublishId;
-use crate::outcome::{NO_SUBSCRIBER, Outcome, Proof, UnknownReason};
+use crate::outcome::{NO_SUBSCRIBER, Outcome, Part, Proof, UnknownReason};
 use crate::ports::PublishMode;
 use crate::relay::cooperation::route_circuits::route_scope;
 use crate::relay::destination::InFlight;
@@ -38,35 +38,6 @@ const PARTITION_RETRY_MAX: Duration = Duration::from_secs(4);
 /// The delay once a partition has failed for so long that its rows lose their place. Each retry then writes the row.
 const LASTING_PARTITION_RETRY: Duration = Duration::from_secs(16);
 
-/// The part of a broker that a refusal or an unknown outcome concerns.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Extent {
-    Destination,
-    Partition,
-    Route,
-}
-
-impl Extent {
-    /// An adapter states the extent in its reason. This is the only place where the policy parses that text.
-    fn of(outcome: &Outcome) -> Self {
-        let (Outcome::Refused { reason, .. } | Outcome::Unknown(UnknownReason::Inconclusive(reason))) =
-            outcome
-        else {
-            return Self::Destination;
-        };
-        match FailureReason::parse(reason) {
-            FailureReason::PartitionUnavailable(_) => Self::Partition,
-            // A requested delay applies to the whole destination.
-            FailureReason::RouteRefused(_)
-                if matches!(outcome, Outcome::Refused { retry_after: None, .. }) =>
-            {
-                Self::Route
-            }
-            _ => Self::Destination,
-        }
-    }
-}
-
 impl<D: RandomSource> Relay<D> {
     pub(crate) fn judge_message(
         &mut self,
@@ -76,10 +47,9 @@ impl<D: RandomSource> Relay<D> {
         outcome: Outcome,
     ) {
         let name = &publish.route.destination.clone();
-        let extent = Extent::of(&outcome);
         let broker = self.broker(name);
         broker.stall.record_end(id, &publish);
-        broker.update_throttle(now, &publish, &outcome, extent);
+        broker.update_throttle(now, &publish, &outcome);
 
         match outcome {
             Outcome::Confirmed(proof) => self.confirm_message(now, publish, proof),
@@ -96,14 +66,16 @@ impl<D: RandomSource> Relay<D> {
             }
             Outcome::Refused { reason, retry_after } => {
                 self.totals.refused += 1;
-                match extent {
-                    Extent::Partition => self.wait_for_partition(now, publish, name, reason),
-                    Extent::Route if !Safeguard::RefusalIsPerRoute.is_disabled_by_test() => {
-                        self.wait_for_route(now, publish, name);
+                self.wait_for_destination(now, publish, reason, retry_after);
+            }
+            Outcome::PartRefused { part, cause } => {
+                self.totals.refused += 1;
+                match part {
+                    Part::Partition => self.wait_for_partition(now, publish, name, part.describe(&cause)),
+                    Part::Route if Safeguard::RefusalIsPerRoute.is_disabled_by_test() => {
+                        self.wait_for_destination(now, publish, part.describe(&cause), None);
                     }
-                    Extent::Route | Extent::Destination => {
-                        self.wait_for_destination(now, publish, reason, retry_after);
-                    }
+                    Part::Route => self.wait_for_route(now, publish, name),
                 }
             }
             #[cfg(feature = "mutants")]
@@ -113,11 +85,10 @@ impl<D: RandomSource> Relay<D> {
             Outcome::Unknown(unknown) => {
                 self.totals.unknown += 1;
                 let why = FailureReason::Unknown(&unknown.to_string()).to_string();
-                match extent {
-                    Extent::Partition => self.wait_for_partition(now, publish, name, why),
-                    Extent::Route | Extent::Destination => {
-                        self.judge_unknown(now, publish, name, &unknown, why);
-                    }
+                if matches!(unknown, UnknownReason::PartitionFailed(_)) {
+                    self.wait_for_partition(now, publish, name, why);
+                } else {
+                    self.judge_unknown(now, publish, name, &unknown, why);
                 }
             }
             // No broker has these two outcomes, but a custom destination may.
@@ -214,7 +185,9 @@ impl<D: RandomSource> Relay<D> {
             }
             // A lost connection fails all publishes, so it counts only against a row that was alone.
             UnknownReason::ConnectionLost(_) => was_alone,
-            UnknownReason::Abandoned | UnknownReason::Answered { .. } => false,
+            UnknownReason::Abandoned | UnknownReason::Answered { .. } | UnknownReason::PartitionFailed(_) => {
+                false
+            }
         };
 
         match unknown {
@@ -226,8 +199,10 @@ impl<D: RandomSource> Relay<D> {
             UnknownReason::Answered { retry_after, .. } => {
                 self.record_destination_failure(now, name, *retry_after, &why);
             }
-            // Neither outcome reveals the destination's health: a closed channel is caused by a message.
-            UnknownReason::ChannelClosed(_) | UnknownReason::Abandoned => {
+            // None of these reveals the destination's health: a closed channel is caused by a message.
+            UnknownReason::ChannelClosed(_)
+            | UnknownReason::Abandoned
+            | UnknownReason::PartitionFailed(_) => {
                 self.destination(name).circuit.probe_withdrawn(now);
             }
         }
@@ -248,6 +223,7 @@ impl<D: RandomSource> Relay<D> {
                 UnknownReason::ChannelClosed(_)
                 | UnknownReason::ConfirmTimedOut
                 | UnknownReason::Inconclusive(_)
+                | UnknownReason::PartitionFailed(_)
                 | UnknownReason::ConnectionLost(_) => self.backoff(&publish.pending, name),
             };
             Transition::Release { delay, why }
@@ -335,9 +311,10 @@ impl<D: RandomSource> Relay<D> {
 
 impl BrokerPolicy {
     /// Adapts the flow on the route of a publish to its outcome.
-    fn update_throttle(&mut self, now: Monotonic, publish: &InFlight, outcome: &Outcome, extent: Extent) {
+    fn update_throttle(&mut self, now: Monotonic, publish: &InFlight, outcome: &Outcome) {
         self.throttle.take_if(|throttle| throttle.is_outdated(now));
-        if let (Outcome::Refused { reason, .. }, Extent::Route) = (outcome, extent) {
+        if let Outcome::PartRefused { part: Part::Route, cause } = outcome {
+            let reason = &Part::Route.describe(cause);
             self.throttle.get_or_insert_with(|| Throttle::new(now)).record_refusal(now, publish, reason);
         } else if let Some(throttle) = &mut self.throttle {
             if matches!(outcome, Outcome::Confirmed(_)) {

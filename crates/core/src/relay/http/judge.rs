@@ -124,9 +124,10 @@ impl CallFailure {
             UnknownReason::Inconclusive(answer) => (answer.clone(), None),
             UnknownReason::Answered { retry_after, .. } => (unknown.to_string(), *retry_after),
             UnknownReason::ConfirmTimedOut => (NO_RESPONSE.into(), None),
-            UnknownReason::ConnectionLost(_) | UnknownReason::ChannelClosed(_) | UnknownReason::Abandoned => {
-                (unknown.to_string(), None)
-            }
+            UnknownReason::ConnectionLost(_)
+            | UnknownReason::ChannelClosed(_)
+            | UnknownReason::PartitionFailed(_)
+            | UnknownReason::Abandoned => (unknown.to_string(), None),
         };
         let is_handler_error = is_push && FailureReason::parse(&cause).http_status() == Some(500);
         let kind = if is_handler_error { FailureKind::HandlerError } else { FailureKind::Unknown };
@@ -189,6 +190,7 @@ impl<D: RandomSource> Relay<D> {
             Outcome::Refused { reason, retry_after } => {
                 CallFailure::refusal(reason, retry_after, self.routes.is_push(&publish.pending.event, name))
             }
+            Outcome::PartRefused { part, cause } => CallFailure::refusal(part.describe(&cause), None, false),
             Outcome::Unroutable { text, .. } => CallFailure {
                 why: FailureReason::Unroutable(&text).into(),
                 kind: FailureKind::Unroutable,

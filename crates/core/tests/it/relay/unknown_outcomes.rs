@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::outcome::{Outcome, UnknownReason, partition_reason};
+use consign_core::outcome::{Outcome, Part, UnknownReason};
 use consign_core::ports::PublishMode;
 use consign_core::relay::{RelaySettings, Report};
 use consign_core::settle::Transition;
@@ -33,9 +33,8 @@ fn a_timeout_counts_when_the_destination_answered_others_meanwhile() {
 
 #[test]
 fn an_unavailable_partition_counts_no_attempts_and_leaves_the_circuit_closed() {
-    let reason = partition_reason("no leader");
-    let unsent = Outcome::Refused { reason: reason.clone(), retry_after: None };
-    for outcome in [unsent, Outcome::Unknown(UnknownReason::Inconclusive(reason))] {
+    let unsent = Outcome::PartRefused { part: Part::Partition, cause: "no leader".into() };
+    for outcome in [unsent, Outcome::Unknown(UnknownReason::PartitionFailed("no leader".into()))] {
         let mut harness = Harness::publishing(10);
         harness.pass(seconds(1));
         harness.complete("e0", confirmed());
@@ -58,7 +57,7 @@ fn older_events_of_an_unavailable_partition_are_retried_less_often() {
         let mut harness = Harness::with_defaults();
         harness.claimed([row("e0", "a").age(seconds(age))]);
 
-        harness.complete("e0", Outcome::Refused { reason: partition_reason("no leader"), retry_after: None });
+        harness.complete("e0", Outcome::PartRefused { part: Part::Partition, cause: "no leader".into() });
 
         let to = harness.settle_one();
         assert!(

@@ -2,7 +2,7 @@
 
 use consign_core::leader::sequence::Fetched;
 use consign_core::leader::{Held, Leader};
-use consign_core::outcome::{Outcome, partition_reason};
+use consign_core::outcome::{Outcome, Part};
 use consign_core::ports::Claimed;
 use consign_core::relay::broker::returns::withdraw_if_behind;
 use consign_core::relay::{Input, Order, RelaySettings};
@@ -14,7 +14,7 @@ use super::{LEASE_TOKEN, Source};
 use crate::harness::{Harness, confirmed, row, seconds, timed_out, unroutable};
 
 fn no_leader() -> Outcome {
-    Outcome::Refused { reason: partition_reason("no leader"), retry_after: None }
+    Outcome::PartRefused { part: Part::Partition, cause: "no leader".into() }
 }
 
 impl Source {

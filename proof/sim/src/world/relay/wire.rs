@@ -229,7 +229,7 @@ impl World {
                 unreachable!("only HTTP providers return these outcomes")
             }
             Outcome::Rejected { .. } => (PublishResult::Rejected, "gets a rejection"),
-            Outcome::Refused { .. } => (PublishResult::Refused, "gets a nack"),
+            Outcome::Refused { .. } | Outcome::PartRefused { .. } => (PublishResult::Refused, "gets a nack"),
             Outcome::Unknown(UnknownReason::ConfirmTimedOut) if flight.overlapped && silent => {
                 (PublishResult::UnknownShared, "times out")
             }

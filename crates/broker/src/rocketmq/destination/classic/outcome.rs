@@ -2,16 +2,15 @@
 //! [`MasterHealth`] of the broker's master. The codes are from `ResponseCode` and `SendMessageProcessor` in
 //! apache/rocketmq.
 //!
-//! The failure of one broker is marked with [`partition_reason`]. The relay then counts no attempt for the event,
+//! The failure of one broker concerns a [`Part::Partition`]. The relay then counts no attempt for the event,
 //! and keeps publishing, so that the other brokers still get their events.
 
-use consign_core::failure::FailureReason;
-use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
+use consign_core::outcome::{Outcome, Part, Proof, UnknownReason};
 use consign_rocketmq::classic::link::LinkError;
 use consign_rocketmq::classic::send::{Queue, SendResponse};
 
 use crate::rocketmq::StoredStatus;
-use crate::rocketmq::destination::outcome::{SendFault, refused};
+use crate::rocketmq::destination::outcome::SendFault;
 
 const SEND_OK: i32 = 0;
 const SYSTEM_BUSY: i32 = 2;
@@ -80,12 +79,8 @@ pub(super) fn health(
 }
 
 /// Returns whether the broker, and not the message, has caused this outcome.
-pub(super) fn is_broker_failure(outcome: &Outcome) -> bool {
-    matches!(
-        outcome,
-        Outcome::Refused { reason, .. } | Outcome::Unknown(UnknownReason::Inconclusive(reason))
-            if matches!(FailureReason::parse(reason), FailureReason::PartitionUnavailable(_))
-    )
+pub(super) const fn is_broker_failure(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::PartRefused { .. } | Outcome::Unknown(UnknownReason::PartitionFailed(_)))
 }
 
 /// Returns the outcome of the message at `position` in the request.
@@ -116,7 +111,7 @@ pub(super) fn outcome(
         ResponseMeaning::NotDurable(status) if accepted.contains(&status) => {
             Outcome::Confirmed(Proof::AcceptedAs { status: status.name() })
         }
-        // Each retry stores a duplicate, so this is not marked as a partition's failure: it must be able to open
+        // Each retry stores a duplicate, so this is not reported as a partition's failure: it must be able to open
         // the relay's circuit. With several masters, `request.rs` does not get here, and the master is paused
         // instead.
         ResponseMeaning::NotDurable(status) => {
@@ -142,12 +137,12 @@ fn unroutable(code: i32, text: String) -> Outcome {
 
 /// The message was not stored, and its event waits without using an attempt.
 pub(super) fn postponed(reason: &str) -> Outcome {
-    refused(partition_reason(reason))
+    Outcome::PartRefused { part: Part::Partition, cause: reason.into() }
 }
 
 /// The message may have been stored, and its event waits without using an attempt.
 pub(super) fn in_doubt(reason: &str) -> Outcome {
-    Outcome::Unknown(UnknownReason::Inconclusive(partition_reason(reason)))
+    Outcome::Unknown(UnknownReason::PartitionFailed(reason.into()))
 }
 
 pub(super) fn timed_out() -> Outcome {
@@ -181,15 +176,15 @@ mod tests {
     #[test]
     fn a_failure_is_judged_by_its_code_and_then_by_its_remark() {
         for (code, remark, kind) in [
-            (1, "org.apache.rocketmq.acl.common.AclException: No acl config for app", "Refused"),
-            (1, "[PC_SYNCHRONIZED]broker busy", "Refused"),
-            (29, "request queueId[7] is illegal", "Refused"),
+            (1, "org.apache.rocketmq.acl.common.AclException: No acl config for app", "PartRefused"),
+            (1, "[PC_SYNCHRONIZED]broker busy", "PartRefused"),
+            (29, "request queueId[7] is illegal", "PartRefused"),
             (1, "java.lang.RuntimeException: message body size exceeded", "Rejected"),
             (1, "UNKNOWN_ERROR", "Unknown"),
             (10, "", "Unknown"),
             (13, "", "Rejected"),
             (13, "timer message illegal", "Unroutable"),
-            (14, "", "Refused"),
+            (14, "", "PartRefused"),
             (17, "", "Unroutable"),
         ] {
             let outcome = format!("{:?}", judge(code, remark, None, &[]));

@@ -16,11 +16,8 @@ use consign_rocketmq::classic::send::{EncodedMessage, Queue, SendResponse};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::outcome::{
-    MasterHealth, health, in_doubt, is_broker_failure, may_concern_one_message, outcome, postponed,
-};
+use super::outcome::{MasterHealth, health, in_doubt, may_concern_one_message, outcome, postponed};
 use crate::rocketmq::StoredStatus;
-use crate::rocketmq::destination::outcome::refused;
 
 /// Takes the outcomes of one `publish_batch`, each with the index of its event.
 pub(super) type OutcomeSender = mpsc::UnboundedSender<(usize, Outcome)>;
@@ -53,12 +50,14 @@ impl QueuedEvent {
         (self.arrival, self.index)
     }
 
-    pub fn report(&self, mut outcome: Outcome) {
-        if self.may_be_stored
-            && let Outcome::Refused { reason, .. } = outcome
-        {
-            outcome = Outcome::Unknown(UnknownReason::Inconclusive(reason));
-        }
+    pub fn report(&self, outcome: Outcome) {
+        let outcome = match outcome {
+            Outcome::Refused { reason, .. } if self.may_be_stored => {
+                Outcome::Unknown(UnknownReason::Inconclusive(reason))
+            }
+            Outcome::PartRefused { cause, .. } if self.may_be_stored => in_doubt(&cause),
+            outcome => outcome,
+        };
         // The receiver is gone after the deadline.
         let _ = self.outcomes.send((self.index, outcome));
     }
@@ -67,13 +66,11 @@ impl QueuedEvent {
 /// Returns the outcome for the later events of a key, if they must wait for the retry of an event with this outcome.
 pub(super) fn refusal_behind(outcome: &Outcome) -> Option<Outcome> {
     match outcome {
-        Outcome::Refused { .. } => Some(outcome.clone()),
+        Outcome::Refused { .. } | Outcome::PartRefused { .. } => Some(outcome.clone()),
         Outcome::Unroutable { .. } => Some(postponed("an earlier event of its key was unroutable")),
         // Reuse the broker's reason, because each change of a waiting row's reason costs the relay a database
         // write.
-        Outcome::Unknown(UnknownReason::Inconclusive(reason)) if is_broker_failure(outcome) => {
-            Some(refused(reason))
-        }
+        Outcome::Unknown(UnknownReason::PartitionFailed(cause)) => Some(postponed(cause)),
         Outcome::Unknown(_) => Some(postponed("an earlier event of its key was not confirmed")),
         // If the event itself is at fault, later events may overtake it. In ordered mode, the relay prevents that.
         Outcome::Confirmed(_)
@@ -162,7 +159,9 @@ impl ClassicRequest {
                 None => self.outcome(&self.exchange(std::slice::from_ref(&event)).await, 0),
             };
             // A refusal says that the broker does not have the message, but it may have stored the batch.
-            if let (Outcome::Refused { .. }, Outcome::Unknown(reason)) = (&outcome, batch_outcome) {
+            if let (Outcome::Refused { .. } | Outcome::PartRefused { .. }, Outcome::Unknown(reason)) =
+                (&outcome, batch_outcome)
+            {
                 outcome = in_doubt(&reason.to_string());
             }
             failed_keys.record(&event, &outcome);

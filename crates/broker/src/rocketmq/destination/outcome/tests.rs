@@ -16,7 +16,7 @@ fn class(outcome: &Outcome) -> Class {
         Outcome::Confirmed(_) => Class::Confirmed,
         Outcome::Unroutable { .. } => Class::Unroutable,
         Outcome::Rejected { .. } => Class::Rejected,
-        Outcome::Refused { .. } => Class::Refused,
+        Outcome::Refused { .. } | Outcome::PartRefused { .. } => Class::Refused,
         Outcome::Unknown(_) => Class::Unknown,
         Outcome::Declined { .. } | Outcome::Doubtful { .. } => {
             unreachable!("only HTTP providers have these outcomes")

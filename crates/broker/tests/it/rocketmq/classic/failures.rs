@@ -22,7 +22,7 @@ async fn one_broker(change: impl FnOnce(&mut ClassicConnector)) -> (NameServer, 
 }
 
 fn is_refused_with(outcomes: &[Outcome], text: &str) -> bool {
-    matches!(outcomes, [Outcome::Refused { reason, .. }] if reason.contains(text))
+    matches!(outcomes, [Outcome::Refused { reason, .. } | Outcome::PartRefused { cause: reason, .. }] if reason.contains(text))
 }
 
 #[tokio::test]
@@ -57,7 +57,7 @@ async fn a_message_that_causes_an_unknown_error_holds_back_only_its_key() {
 
 #[tokio::test]
 async fn a_waiting_event_does_not_overtake_a_failed_one() {
-    for (code, kind) in [(2, "Refused"), (10, "Unknown"), (17, "Unroutable")] {
+    for (code, kind) in [(2, "PartRefused"), (10, "Unknown"), (17, "Unroutable")] {
         let (_name_server, mut broker, publisher) = one_broker(|_| {}).await;
         let later = async {
             let in_flight = broker.expect("first").await;
@@ -71,7 +71,7 @@ async fn a_waiting_event_does_not_overtake_a_failed_one() {
 
         let (first, later) = tokio::join!(publisher.publish(vec![keyed("0", "first")]), later);
 
-        assert_eq!(kinds(&[first, later].concat()), [kind, "Refused", "Confirmed"]);
+        assert_eq!(kinds(&[first, later].concat()), [kind, "PartRefused", "Confirmed"]);
     }
 }
 
@@ -85,7 +85,7 @@ async fn a_waiting_event_does_not_overtake_one_that_timed_out() {
 
     let (_, later) = tokio::join!(first, publisher.publish(vec![second]));
 
-    assert_eq!(kinds(&later), ["Refused"]);
+    assert_eq!(kinds(&later), ["PartRefused"]);
 }
 
 #[tokio::test]
@@ -99,7 +99,7 @@ async fn in_ordered_mode_a_key_waits_for_its_broker_while_the_others_continue() 
     let publisher =
         Publisher::start(&name_server.address, "orders", |it| it.placement.moves = KeyMoves::Never).await;
     let publish_waiting = || publisher.publish(vec![keyed("4", "waits")]);
-    assert_eq!(kinds(&publish_waiting().await), ["Refused"]);
+    assert_eq!(kinds(&publish_waiting().await), ["PartRefused"]);
 
     name_server.set_route("orders", &[("a", &a.address)]);
     eventually("the new route", || async { is_refused_with(&publish_waiting().await, "no writable master") })

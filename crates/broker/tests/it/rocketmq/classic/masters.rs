@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_broker::rocketmq::destination::classic::{KeyMoves, KeyPlacement};
 use consign_core::event::Event;
-use consign_core::outcome::{Outcome, UnknownReason, partition_reason};
+use consign_core::outcome::{Outcome, Part, UnknownReason};
 
 use super::peer::{Broker, NameServer, QUEUES};
 use super::{Publisher, keyed, kinds};
@@ -51,8 +51,8 @@ impl Masters {
 fn concerns_only_its_master(outcome: &Outcome) -> bool {
     matches!(
         outcome,
-        Outcome::Refused { reason, .. } | Outcome::Unknown(UnknownReason::Inconclusive(reason))
-            if reason.starts_with(&partition_reason("broker b"))
+        Outcome::PartRefused { part: Part::Partition, cause } | Outcome::Unknown(UnknownReason::PartitionFailed(cause))
+            if cause.starts_with("broker b")
     )
 }
 
@@ -134,7 +134,7 @@ async fn a_master_without_its_slave_gets_single_probes_until_it_confirms_one() {
                 assert!(outcomes.iter().all(concerns_only_its_master), "{outcomes:?}");
             }
         };
-        assert_eq!(kinds(&within("a probe", Box::pin(probe)).await), [kind, "Refused", "Refused"]);
+        assert_eq!(kinds(&within("a probe", Box::pin(probe)).await), [kind, "PartRefused", "PartRefused"]);
     }
 
     let (rest, _) = masters.publish([OK, OK], events[1..].to_vec()).await;
