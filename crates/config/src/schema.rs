@@ -146,7 +146,7 @@ impl<Tx: InboxTransaction> Interpret<Tx> for Validated {
     fn interpret(&self, message: &Message) -> Result<(Operation, DeclaredChange), String> {
         let interpreted = self.operation(message);
         interpreted
-            .inspect(|(_, change)| consign::internal::warn_if_unordered(&self.consumer, message, change))
+            .inspect(|(_, change)| consign::consumer::warn_if_unordered(&self.consumer, message, change))
     }
 
     fn keys_by_position(&self, message: &Message) -> bool {

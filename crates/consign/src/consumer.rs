@@ -24,10 +24,11 @@ use consign_core::consumer::{AnyReceipt, Batch, Bounds, Report, Wait, Worker, Wo
 pub use consign_core::consumer::{ConflictPolicy, ConsumerSettings, ConsumerTotals, DeadLetters};
 use consign_core::declared::{DeclaredChange, DeclaredConsumer};
 use consign_core::delivery::{Delivery, Message};
-pub use consign_core::filter::{DuplicateFilter, NoFilter};
+use consign_core::filter::NoFilter;
+pub use consign_core::filter::{DuplicateFilter, Hint};
 use consign_core::inbox::{Handler, Inbox, ProcessError, Processed, Unit};
 use consign_core::operation::Operation;
-pub use consign_core::ports::Source;
+use consign_core::ports::Source;
 use consign_core::ports::{Destination, InboxStore, InboxTransaction, ParkedDelivery, Parking};
 use consign_core::time::Monotonic;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
@@ -43,12 +44,17 @@ mod parked;
 mod process;
 pub(crate) mod progress;
 mod shared;
-pub(crate) mod unordered;
+mod unordered;
 
 use parked::{ParkedSource, Wake};
 use process::ProcessContext;
-pub use progress::Progress;
-pub use shared::{SharedQueue, SharedSource, UnhandledPolicy};
+pub use shared::UnhandledPolicy;
+#[doc(hidden)]
+pub use {
+    progress::Progress,
+    shared::{SharedQueue, SharedSource},
+    unordered::warn_if_unordered,
+};
 
 /// While retries are paced, at most this many are in progress, so that a new message waits behind few of them.
 const PACED_RETRIES: usize = 10;
@@ -91,6 +97,7 @@ impl<Tx: InboxTransaction> Interpret<Tx> for DeclaredConsumer {
 
 /// The result of one delivery, for tracing and metrics.
 #[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
 pub struct Observation<'a> {
     /// The operation parsed from the message.
     pub operation: &'a Operation,
@@ -101,6 +108,7 @@ pub struct Observation<'a> {
 }
 
 /// Callbacks for monitoring a consumer. They run between commit and acknowledgement, and must not block.
+#[doc(hidden)]
 pub trait Observe: Send + Sync {
     /// Called after each attempt to process a delivery.
     fn processed(&self, observation: &Observation<'_>);
@@ -123,6 +131,7 @@ pub trait Observe: Send + Sync {
 
 /// An observer that does nothing.
 #[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
 pub struct NoObserver;
 
 impl Observe for NoObserver {
@@ -139,6 +148,7 @@ pub struct ConsumerEnd {
 }
 
 /// A consumer and its dependencies, ready to [`run`](Self::run) on one source.
+#[doc(hidden)]
 pub struct ConsumerRuntime<S, C, D, F> {
     /// The database with the deduplication records and the business tables.
     pub inbox: Arc<Inbox<S>>,

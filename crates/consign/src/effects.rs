@@ -1,11 +1,7 @@
 //! Delivers events as HTTP calls, for example to a webhook or a payment API. See `docs/guides/http-calls.md`.
 //!
-//! Create the tables with [`Schema::with_effects`](consign_store::Schema::with_effects), and pass the limits
-//! of the [`Options`] to [`RouteTable::with_limits`](crate::relay::RouteTable::with_limits).
-//!
-//! [`Effects`] connects three parts: the rules for one call ([`Attempt`]), the HTTP client ([`Provider`]), and the
-//! table of in-doubt records. Such a record is committed before a call is sent, so that a relay knows after a crash
-//! that the provider may have executed the call.
+//! Pass the [`Options`] to `Consign::http_destination`. An *in-doubt record* is committed before a call is sent, so
+//! that a relay knows after a crash that the provider may have executed the call.
 //!
 //! A *push* is a call to a consumer's own HTTP handler. If its duplicates are harmless, the *first push* of an
 //! event saves that commit.
@@ -39,14 +35,21 @@ mod late;
 use handler::{HandlerConversation, PushHandler, check_cutoff};
 use late::LatePushes;
 
-pub use consign_broker::http::*;
+use consign_broker::http::Provider;
+pub use consign_broker::http::{
+    AnswerRule, Condition, Credentials, Encoding, HeaderMap, HeaderName, HeaderValue, Lookup, Meaning,
+    Network, Options, Proxies, SigningKey, TlsOptions, Url,
+};
 pub use consign_core::effect::{SecondCopy, Verdict};
+pub use consign_core::route::Limits;
 
 /// Extra wait after the deadline: a call reads a slow body until its deadline, then needs time to report.
 const DEADLINE_GRACE: Duration = Duration::from_millis(250);
 
-/// A relay destination that sends the events of one outbox to one HTTP provider.
+/// A relay destination that sends the events of one outbox to one HTTP provider. It connects the rules for one call
+/// ([`Attempt`]), the HTTP client ([`Provider`]), and the table of in-doubt records.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Effects {
     provider: Arc<Provider>,
     in_doubt: InDoubtTable,
@@ -58,7 +61,7 @@ pub struct Effects {
     handler: Option<Arc<PushHandler>>,
     /// The time up to which that handler's markers were purged. Older events are not pushed, because the handler
     /// could not recognise them as duplicates.
-    pub(crate) cutoff: Option<Arc<PushCutoff>>,
+    cutoff: Option<Arc<PushCutoff>>,
 }
 
 impl Effects {
@@ -79,10 +82,14 @@ impl Effects {
 
     /// Treats the provider as the handler of `consumer`: only 2xx and 422 count as its decision, and the ids of its
     /// requests are unique among outboxes with different names.
+    ///
+    /// Events that are older than `cutoff` become dead letters. The handler's markers from before that time may have
+    /// been purged, so it could apply such an event twice.
     #[must_use]
-    pub fn pushing(self, consumer: &str, outbox: &str) -> Self {
+    pub fn pushing(self, consumer: &str, outbox: &str, cutoff: PushCutoff) -> Self {
         Self {
             handler: Some(Arc::new(PushHandler { consumer: consumer.into(), outbox: outbox.into() })),
+            cutoff: Some(cutoff.into()),
             ..self
         }
     }

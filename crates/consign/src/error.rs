@@ -7,7 +7,7 @@
 //! | [`HandlerError`] | your handlers; see [`inbox`](crate::inbox#errors-in-handlers) |
 //! | [`StoreError`] | any database operation, also inside the three errors above |
 //!
-//! The errors of a broker, of [`wakeup`](crate::wakeup) and of [`transaction`](crate::transaction) are in those modules.
+//! The errors of [`wakeup`](crate::wakeup) and of [`transaction`](crate::transaction) are in those modules.
 //!
 //! A [`StoreError`] has the database's message as text, and no source. Match on its variant instead of an SQLSTATE,
 //! because the variants mean the same on every database:
@@ -22,11 +22,14 @@
 //! # assert!(is_temporary(&StoreError::Contended("deadlock".into()).into()));
 //! ```
 
+#[cfg(feature = "embedded")]
+pub use consign_broker::embedded::QueueError;
+#[cfg(feature = "rabbitmq")]
+pub use consign_broker::rabbitmq::{TopologyError, UriError};
 pub use consign_core::delivery::ReceiptLost;
 pub use consign_core::event::InvalidEvent;
-pub use consign_core::inbox::{EachFailed, Failed, HandlerError, Met, ProcessError};
-pub use consign_core::ports::{CommitError, EachError, StoreError};
-pub use consign_core::route::InvalidTemplate;
+pub use consign_core::inbox::{HandlerError, ProcessError};
+pub use consign_core::ports::{CommitError, StoreError};
 pub use consign_store::InvalidSource;
 pub use consign_store::append::AppendError;
 pub use consign_store::mapping::{InvalidName, InvalidStatus, InvalidStatuses};

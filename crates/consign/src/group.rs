@@ -13,7 +13,7 @@ use consign_core::ports::{Claimed, StoreError};
 use crate::wakeup::Wakeup;
 
 mod budget;
-pub(crate) mod leaders;
+pub mod leaders;
 
 use budget::{Account, Budget};
 

@@ -34,8 +34,8 @@
 //! # }
 //! ```
 //!
-//! Pass the result to [`Consign::subscribe`](crate::Consign::subscribe) or to a
-//! [`ConsumerRuntime`](crate::consumer::ConsumerRuntime). The handler may run several times before one run
+//! Pass the result to [`Consign::subscribe`](crate::Consign::subscribe).
+//! The handler may run several times before one run
 //! commits, and anything that it does outside the transaction is not undone. It can append events to an
 //! outbox in the same database.
 //!

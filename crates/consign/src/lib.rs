@@ -111,7 +111,7 @@
 //!
 //! # Cargo features
 //!
-//! All of these are on by default, except `kafka` and `aws`. For fewer dependencies, set `default-features = false`
+//! All of these are on by default, except `kafka`, `aws` and `filter`. For fewer dependencies, set `default-features = false`
 //! and enable one database and one broker. [`Consign`] needs `rabbitmq`, `rocketmq`, `kafka` or `embedded`.
 //!
 //! | Feature | Enables |
@@ -126,6 +126,7 @@
 //! | `embedded` | A queue in a SQLite file, instead of a broker |
 //! | `http` | Delivering events as HTTP calls |
 //! | `api` | The tower layer for idempotent HTTP APIs |
+//! | `filter` | The module `filter`, with a Redis cache for [`Consign::duplicate_filter`] |
 //!
 //! consign uses sqlx 0.9 and re-exports it as [`sqlx`]. A service on another sqlx version can insert outbox
 //! rows with plain SQL and run the `consign` binary as its relay, as services in other languages do.
@@ -143,41 +144,25 @@
 //! | Call webhooks and payment APIs | [`effects`] |
 //! | Send RocketMQ transactional messages, without an outbox | [`transaction`] |
 //! | Publish to a destination or broker of your own | [`custom`] |
-//! | Export metrics and traces | [`metrics`] |
-//! | Assemble a relay or consumer yourself | [`relay`], [`consumer`], [`adapters`], [`clock`], [`pause`] |
-//! | Run the background tasks of such a relay | [`partitions`], [`retention`] |
-//! | Reload or stop such a relay | [`reload`], [`shutdown`] |
-//! | Use a database or broker directly | [`postgres`], [`mysql`], [`sqlite`], [`embedded`], [`rabbitmq`], [`rocketmq`] |
+//! | Export metrics | [`metrics`] |
+//! | Change the settings of the relay, a consumer or the purge | [`relay`], [`consumer`], [`retention`] |
+//! | Stop a background task that you have started yourself | [`shutdown`] |
+//! | Name a database's types, or create its tables | [`postgres`], [`mysql`], [`sqlite`] |
 
 #![warn(missing_docs)]
 
-#[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
-pub mod adapters;
-pub mod clock;
+mod backends;
 pub mod consumer;
 pub mod custom;
 mod dialect;
-#[doc(hidden)]
-pub mod draw;
 #[cfg(feature = "http")]
 pub mod effects;
 pub mod error;
-#[doc(hidden)]
-pub mod faults;
-mod group;
 pub mod idempotency;
 pub mod inbox;
-#[doc(hidden)]
-pub mod internal;
 pub mod metrics;
-#[doc(hidden)]
-pub mod opening;
 pub mod outbox;
-pub mod partitions;
-pub mod pause;
-mod problems;
 pub mod relay;
-pub mod reload;
 pub mod retention;
 #[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
 pub mod service;
@@ -187,31 +172,45 @@ pub mod testing;
 pub mod transaction;
 pub mod wakeup;
 
-#[cfg(feature = "aws")]
-pub use consign_broker::aws;
-#[cfg(feature = "embedded")]
-pub use consign_broker::embedded;
-#[cfg(feature = "kafka")]
-pub use consign_broker::kafka;
-#[cfg(feature = "rabbitmq")]
-pub use consign_broker::rabbitmq;
-#[cfg(feature = "rocketmq")]
-pub use consign_broker::rocketmq;
-#[cfg(feature = "mysql")]
-pub use consign_store::mysql;
-#[cfg(feature = "postgres")]
-pub use consign_store::postgres;
-#[cfg(feature = "sqlite")]
-pub use consign_store::sqlite;
-pub use sqlx;
-
-// The engines and the adapters. The modules above re-export what a service needs from them.
+// An item that is hidden from the documentation is no API. It is public only because the binary runs the same code.
 #[doc(hidden)]
-pub use {consign_broker, consign_core, consign_store};
+#[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
+pub mod adapters;
+#[doc(hidden)]
+pub mod clock;
+#[doc(hidden)]
+pub mod draw;
+#[doc(hidden)]
+pub mod faults;
+#[doc(hidden)]
+pub mod group;
+#[doc(hidden)]
+pub mod opening;
+#[doc(hidden)]
+pub mod partitions;
+#[doc(hidden)]
+pub mod pause;
+#[doc(hidden)]
+pub mod problems;
+#[doc(hidden)]
+pub mod reload;
 
-pub use dialect::{Change, Dialect, Supported};
+#[cfg(feature = "aws")]
+pub use backends::aws;
+#[cfg(feature = "filter")]
+pub use backends::filter;
+#[cfg(feature = "kafka")]
+pub use backends::kafka;
+#[cfg(feature = "mysql")]
+pub use backends::mysql;
+#[cfg(feature = "postgres")]
+pub use backends::postgres;
+#[cfg(feature = "sqlite")]
+pub use backends::sqlite;
+pub use dialect::{Change, ChangeWithState, Dialect, Supported};
 pub use error::StoreError;
 pub use inbox::HandlerError;
 pub use outbox::NewEvent;
 #[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
 pub use service::{Consign, Running};
+pub use sqlx;

@@ -1,21 +1,25 @@
 //! Metrics for relays and consumers, and their Prometheus text format.
 //!
 //! Counters, gauges and histograms are atomics, so recording never blocks. A [`Registry`] holds them and
-//! produces a [`Snapshot`] on request. [`catalog`] lists all metrics, [`measured`] instruments a relay, and
-//! [`consumed`] instruments a consumer.
+//! produces a [`Snapshot`] on request. `docs/reference/metrics.md` lists all metrics.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+#[doc(hidden)]
 pub mod catalog;
+#[doc(hidden)]
 pub mod consumed;
+#[doc(hidden)]
 pub mod measured;
+#[doc(hidden)]
 pub mod spans;
 mod text;
 
 /// Upper bounds of the histogram buckets, in microseconds. One more bucket is unbounded.
+#[doc(hidden)]
 pub const BOUNDS: [u64; 19] = [
     1_000,
     2_500,
@@ -49,6 +53,7 @@ pub struct Metric {
 
 /// A value that only increases.
 #[derive(Debug, Default)]
+#[doc(hidden)]
 pub struct Counter {
     own: AtomicU64,
     /// Counts that another crate maintains, and that are added to `own`.
@@ -70,6 +75,7 @@ impl Counter {
 /// A value that can rise and fall. It is unknown until first set.
 // The fields are the bits of an `f64`, which is NaN while the value is unknown, and the text from `explain`.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct Gauge(AtomicU64, Mutex<Option<String>>);
 
 impl Default for Gauge {
@@ -106,6 +112,7 @@ impl Gauge {
 
 /// A distribution of durations.
 #[derive(Debug, Default)]
+#[doc(hidden)]
 pub struct Histogram {
     buckets: [AtomicU64; BOUNDS.len() + 1],
     micros: AtomicU64,
@@ -165,6 +172,7 @@ macro_rules! instruments {
         $($(#[$doc])*
         ///
         /// Panics if the series already exists as another kind of instrument.
+        #[doc(hidden)]
         pub fn $function(&self, metric: Metric, labels: &[(&'static str, &str)]) -> Arc<$kind> {
             let labels = labels.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
             let mut all = self.instruments.lock().unwrap_or_else(PoisonError::into_inner);
@@ -187,12 +195,15 @@ impl Registry {
         histogram = Histogram;
     }
 
-    pub(crate) fn remove(&self, label: &str, value: &str) {
+    /// Removes every series with this label value, as when a reload removes an outbox.
+    #[doc(hidden)]
+    pub fn remove(&self, label: &str, value: &str) {
         let mut all = self.instruments.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|(_, labels), _| !labels.iter().any(|(name, known)| *name == label && known == value));
     }
 
     /// Returns the texts given to [`Gauge::explain`].
+    #[doc(hidden)]
     pub fn causes(&self) -> Vec<((Metric, Labels), String)> {
         let all = self.instruments.lock().unwrap_or_else(PoisonError::into_inner);
         let causes = all.iter().filter_map(|(series, instrument)| {

@@ -18,7 +18,7 @@ use crate::shutdown::Shutdown;
 
 pub(crate) mod outage;
 pub(crate) mod pending;
-pub(crate) mod stalls;
+pub mod stalls;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the report of a killed process stays visible.

@@ -48,15 +48,16 @@ mod publishing;
 mod recalls;
 
 pub use consign_core::lease::PublishLimits;
-pub use consign_core::ports::{Destination, OutboxStore};
+use consign_core::ports::{Destination, OutboxStore};
 pub use consign_core::relay::{DeadHead, Order, RelaySettings, Totals};
 pub use consign_core::retry::RetryPolicy;
-pub use consign_core::route::{DestinationName, RouteTable, Rule, Template};
+use consign_core::route::{DestinationName, RouteTable};
 
 /// How long the first connection to a destination may take before an outage is logged.
 const FIRST_CONNECTION_GRACE: Duration = Duration::from_secs(1);
 
 /// A relay for one outbox and its dependencies, ready to [`run`](Self::run).
+#[doc(hidden)]
 pub struct RelayRuntime<S, D> {
     /// The outbox's name, for logs.
     pub name: String,

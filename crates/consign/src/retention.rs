@@ -1,6 +1,7 @@
 //! Deletes sent events and publish attempts in the background once their retention period has passed.
 //!
-//! [`purge`] runs beside each relay. A *pass* deletes all expired rows of one kind in small batches, called
+//! Pass the [`RetentionPeriods`] to `Consign::keep`. A purge runs beside each relay.
+//! A *pass* deletes all expired rows of one kind in small batches, called
 //! *steps*. Their size adapts to their duration, and a pause after each leaves the database to the application.
 
 use std::time::Duration;
@@ -12,13 +13,16 @@ use crate::shutdown::Shutdown;
 use failures::PurgeFailures;
 
 mod failures;
-pub(crate) mod markers;
-pub(crate) mod reported;
+#[doc(hidden)]
+pub mod markers;
+#[doc(hidden)]
+pub mod reported;
 
-pub use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
+use consign_store::retention::Retention;
 
 pub(crate) const PURGE_EVERY: Duration = Duration::from_mins(1);
 /// Maximum number of rows deleted in one batch.
+#[doc(hidden)]
 pub const STEP_ROWS_MAX: u32 = 1_000;
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 /// Ratio of a pause to the preceding batch, so that purging uses at most a fifth of one connection's time.
@@ -51,6 +55,7 @@ enum RowKind {
 
 /// Purges expired rows every minute, and stops after the current batch on shutdown. Errors are logged under
 /// the name `outbox`, and the next pass retries.
+#[doc(hidden)]
 pub async fn purge<S: Retention>(outbox: &str, store: &S, periods: RetentionPeriods, shutdown: Shutdown) {
     repeat_passes(outbox, store, periods, &PurgeFailures::default(), shutdown).await;
 }
@@ -129,6 +134,7 @@ async fn purge_pass<S: Retention>(
 }
 
 /// Returns how long to pause after a batch that ran for `took`.
+#[doc(hidden)]
 pub fn pause_after(took: Duration) -> Duration {
     (took * PAUSE_FACTOR).max(PAUSE_MIN)
 }

@@ -1,7 +1,6 @@
 //! Runs an outbox, its relay and your consumers inside your service, on the service's own database.
 //!
-//! [`Consign`] needs only a database, a broker and your handlers. For more control, use
-//! [`RelayRuntime`](crate::relay::RelayRuntime) and [`ConsumerRuntime`](crate::consumer::ConsumerRuntime) directly.
+//! [`Consign`] needs only a database, a broker and your handlers.
 //!
 //! The builder only collects settings. [`Consign::start`] checks them, opens the tables and the broker, and starts
 //! the tasks with the same code as the `consign` binary. It returns [`Running`], which stops them.
@@ -263,8 +262,8 @@ impl<DB: Supported> Consign<DB> {
         Self { payload_bytes_max: Some(bytes), ..self }
     }
 
-    /// Gives all consumers a cache that detects duplicates without a write transaction, such as `RedisFilter` of
-    /// the crate `consign-filter`. The database confirms each of the filter's answers.
+    /// Gives all consumers a cache that detects duplicates without a write transaction, such as
+    /// `consign::filter::RedisFilter`. The database confirms each of the filter's answers.
     pub fn duplicate_filter(self, filter: Arc<impl DuplicateFilter + 'static>) -> Self {
         Self { filter: SharedFilter::new(filter), ..self }
     }

@@ -1,7 +1,7 @@
 //! Lets a producer notify the relay after a commit, so that events are published without waiting for a poll.
 //!
 //! ```text
-//! producer: COMMIT ─► Notifier ─(one datagram)─► listen ─► Wakeup ─► RelayRuntime: claims now
+//! producer: COMMIT ─► Notifier ─(one datagram)─► listen ─► Wakeup ─► the relay claims now
 //! same process: COMMIT ───────────────────────────────────► Wakeup ─┤
 //! PostgreSQL: NOTIFY, COMMIT ─► listen_postgres ──────────► Wakeup ─┘
 //! ```

@@ -28,8 +28,8 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use consign::internal::{Stalls, is_unable_to_work};
 use consign::metrics::consumed::MeasuredConsumer;
+use consign::problems::stalls::Stalls;
 use consign::shutdown::Shutdown;
 use consign_config::ConsumerConfig;
 use consign_operations::readiness::{broker_part, consumer_part, queue_part, unready_line};
@@ -245,7 +245,7 @@ impl Health {
         let has_problem = lock(&self.problems).contains_key(part);
         let is_stuck = lock(&self.heartbeats).get(part).is_some_and(|last| last.elapsed() > STUCK_AFTER);
         let relay_fails = lock(&self.relay_stalls).get(part).is_some_and(|stalls| stalls.current().is_some());
-        let consumer_fails = lock(&self.consumers).get(part).is_some_and(|it| is_unable_to_work(it));
+        let consumer_fails = lock(&self.consumers).get(part).is_some_and(|it| it.is_unable_to_work());
         has_problem || is_stuck || relay_fails || consumer_fails
     }
 

@@ -23,7 +23,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use consign::internal::remove_series;
 use consign::metrics::Registry;
 use consign::metrics::catalog::{BUILD_INFO, STORE_UP};
 use consign::shutdown::Shutdown;
@@ -193,7 +192,7 @@ impl Dashboard {
             availability.set_samplers(of_inbox.into_iter().chain(of_outboxes));
         }
         for (store, _) in stores.extract_if(.., |_, it| !it.has_samplers()) {
-            remove_series(&self.registry, "store", &store);
+            self.registry.remove("store", &store);
             lock(&self.outages).remove(&store);
             self.health.report(&store, None);
         }

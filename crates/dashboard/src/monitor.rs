@@ -6,9 +6,9 @@
 use std::sync::Arc;
 
 use consign::consumer::ConsumerEnd;
-use consign::internal::Stalls;
 use consign::metrics::Registry;
 use consign::metrics::consumed::MeasuredConsumer;
+use consign::problems::stalls::Stalls;
 use consign::relay::Totals;
 use consign::service::assembly::{Monitor, Work};
 use consign_operations::readiness::consumer_part;

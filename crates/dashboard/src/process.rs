@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use consign::internal::{ConsumerActivity, remove_series};
+use consign::metrics::consumed::ConsumerActivity;
 use consign_config::Config;
 use consign_config::parts::Store;
 use consign_config::parts::store::connect::has_shards;
@@ -58,15 +58,14 @@ impl Dashboard {
 
     /// Removes the metrics and the problems of an outbox that is no longer relayed.
     pub fn forget_outbox(&self, outbox: &str) {
-        remove_series(&self.registry, "outbox", outbox);
+        self.registry.remove("outbox", outbox);
         lock(&self.stuck).remove(outbox);
         self.health.forget_outbox(outbox);
     }
 
     /// Returns the activity of each consumer that has started, by its name.
     pub fn consumer_activity(&self) -> BTreeMap<String, ConsumerActivity> {
-        let activity =
-            |name: &str| Some((name.to_owned(), ConsumerActivity::of(&*self.health.observer(name)?)));
+        let activity = |name: &str| Some((name.to_owned(), self.health.observer(name)?.activity()));
         self.config.own_consumers().filter_map(|it| activity(it.consumer.name())).collect()
     }
 

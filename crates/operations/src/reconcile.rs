@@ -29,7 +29,7 @@
 //! - `walk` scans one side, `sorted` sorts its keys, and `folder` stores finished work.
 
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;

@@ -15,7 +15,7 @@ use anyhow::bail;
 use consign::adapters::{AnyDestination, Reader};
 use consign::clock::ProcessClock;
 use consign::consumer::{ConflictPolicy, ConsumerSettings};
-use consign::effects::{Effects, Provider};
+use consign::effects::Effects;
 use consign::inbox::{BuildConsumer, HandledConsumer, column};
 use consign::metrics::Registry;
 use consign::pause::Pauses;
@@ -26,6 +26,7 @@ use consign::service::assembly::{
 };
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::Wakeup;
+use consign_broker::http::Provider;
 use consign_config::parts::running::start_service;
 use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{HandlerError, Inbox};

@@ -5,8 +5,7 @@ use anyhow::{Context, Result, bail};
 use crate::workspace;
 
 /// The library is compiled with each of these sets alone.
-const LIBRARY_FEATURES: &str =
-    "mysql,http,api mysql postgres sqlite rabbitmq rocketmq kafka embedded aws,embedded mysql,rabbitmq";
+const LIBRARY_FEATURES: &str = "mysql,http,api mysql postgres sqlite rabbitmq rocketmq kafka embedded aws,embedded filter mysql,rabbitmq";
 /// C libraries, by the `links` key of their crate, that a check does not need to compile.
 const UNLINKED: [&str; 2] = ["rdkafka", "zstd"];
 

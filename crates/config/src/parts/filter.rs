@@ -3,10 +3,10 @@
 //! The filter caches applied operations in Redis, so that a duplicate message costs a consumer a database read
 //! instead of a write transaction. It gives only hints, and the database decides.
 
+use consign::filter::{FilterOptions, RedisFilter};
 use consign::metrics::counters;
 use consign_core::filter::{DuplicateFilter, Hint, NoFilter};
 use consign_core::operation::Operation;
-use consign_filter::{FilterOptions, RedisFilter};
 
 use crate::Config;
 

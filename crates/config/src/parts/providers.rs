@@ -6,7 +6,8 @@ use std::sync::Arc;
 use anyhow::Context;
 use consign::adapters::AnyDestination;
 use consign::clock::ProcessClock;
-use consign::effects::{Effects, Provider};
+use consign::effects::Effects;
+use consign_broker::http::Provider;
 use consign_core::route::DestinationName;
 use consign_store::Outbox;
 

@@ -83,11 +83,8 @@ pub fn describe_relay(
     // pushes, and holds back events whose markers may have been purged.
     for (consumer, to) in config.direct_consumers() {
         if let Some(AnyDestination::Http(calls)) = destinations.get(to).map(Arc::as_ref) {
-            let mut pushes = calls.clone().pushing(consumer, &outbox.name);
-            consign::internal::hold_old_pushes(
-                &mut pushes,
-                push_cutoff(store, consumer, outbox, opened.table()),
-            );
+            let cutoff = push_cutoff(store, consumer, outbox, opened.table());
+            let pushes = calls.clone().pushing(consumer, &outbox.name, cutoff);
             destinations.insert(to.clone(), Arc::new(AnyDestination::Http(pushes)));
         }
     }
@@ -97,9 +94,7 @@ pub fn describe_relay(
         RelaySpec::new(relay_options(config, outbox), opened, destinations, config.routes.clone(), pauses);
     relay.home = store.home.clone();
     relay.listen_channel.clone_from(&config.relay.listen_channel);
-    if outbox.database.is_some() {
-        consign::internal::mark_as_shard(&mut relay);
-    }
+    relay.is_shard = outbox.database.is_some();
     relay
 }
 

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use anyhow::Context;
-use consign::internal::shard_subject;
+use consign::group::shard_subject;
 use consign::pause::Pauses;
 use consign_core::ports::StoreError;
 use consign_core::problem::{Problem, ProblemKind};

@@ -13,7 +13,6 @@ use super::catalog::{DELIVERIES, DELIVERY_DELAY, LOST_RANGES, UNIT_DURATION};
 use super::spans::{BEGUN, Span, Spans, Step, TraceContext};
 use super::{Counter, Histogram, Registry};
 use crate::consumer::{ConsumerTotals, Observation, Observe, Progress};
-use crate::internal::ConsumerActivity;
 
 /// The values of the label `result`, in the order in which `finished` lists the totals.
 const RESULTS: [&str; 7] = ["applied", "duplicate", "conflict", "stale", "parked", "returned", "dead"];
@@ -37,6 +36,17 @@ struct ConsumerRun {
     counted: [u64; RESULTS.len()],
 }
 
+/// What a consumer has done in this process.
+#[derive(Clone, Copy, Debug)]
+pub struct ConsumerActivity {
+    /// Whether a batch is running.
+    pub is_busy: bool,
+    /// The number of deliveries, with any result.
+    pub deliveries: u64,
+    /// The number of dead letters.
+    pub dead: u64,
+}
+
 impl MeasuredConsumer {
     /// Registers the metrics of the named consumer.
     pub fn new(registry: &Registry, consumer: &str) -> Self {
@@ -56,11 +66,12 @@ impl MeasuredConsumer {
         self.run().progress.stall()
     }
 
-    pub(crate) fn is_unable_to_work(&self) -> bool {
+    /// Returns whether the consumer is stalled by more than the retries of a single parked message.
+    pub fn is_unable_to_work(&self) -> bool {
         self.run().progress.is_unable_to_work()
     }
 
-    pub(crate) fn activity(&self) -> ConsumerActivity {
+    pub fn activity(&self) -> ConsumerActivity {
         let is_busy = self.run().progress.is_busy();
         let counts @ [.., dead] = self.results.each_ref().map(|result| result.own.load(Ordering::Relaxed));
         ConsumerActivity { is_busy, deliveries: counts.iter().sum(), dead }

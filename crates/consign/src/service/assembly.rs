@@ -29,7 +29,7 @@ mod consumers;
 mod filter;
 mod open_source;
 mod options;
-pub(crate) mod relay;
+mod relay;
 mod tasks;
 
 pub use consumers::{AnyConsumer, ConsumerSpec, InboxSpec};

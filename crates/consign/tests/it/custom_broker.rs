@@ -9,9 +9,9 @@ use consign::custom::{
     Connector, CustomDestination, CustomSource, Destination, Opening, Outcome, Proof, Publish, PublishMode,
     Readiness, UnknownReason,
 };
-use consign::embedded::{Queue, SourceOptions};
 use consign::service::StartError;
 use consign::{Consign, HandlerError, NewEvent, Running};
+use consign_broker::embedded::{Queue, SourceOptions};
 use consign_testkit::sql::Sql;
 use sqlx::{Executor, Sqlite, SqlitePool, Transaction};
 use tempfile::TempDir;
@@ -127,7 +127,7 @@ async fn a_publish_that_misses_its_deadline_has_an_unknown_outcome() {
     let broker = consign::custom::CustomBroker::from_destination(Silent);
     let silent = broker.connector().open_destination("test", Instant::now()).await.unwrap();
 
-    publish.deadline = consign::consign_core::time::Monotonic::new(Duration::ZERO);
+    publish.deadline = consign_core::time::Monotonic::new(Duration::ZERO);
     let outcome = within(silent.publish(PublishMode::Window, publish)).await;
 
     assert_eq!(outcome, Outcome::Unknown(UnknownReason::ConfirmTimedOut));

@@ -3,10 +3,10 @@
 use consign::inbox::consumer;
 use consign::partitions::PARTITIONS;
 use consign::relay::{DeadHead, RelaySettings};
-use consign::rocketmq::{Admin, AdminOptions};
 use consign::service::{StartError, Subscription};
 use consign::testing::Scenario;
 use consign::{Consign, HandlerError, NewEvent, Running};
+use consign_broker::rocketmq::{Admin, AdminOptions};
 use consign_testkit::mysql::{Server, TestDatabase};
 use consign_testkit::random::unique;
 use consign_testkit::servers::environment;
@@ -84,9 +84,9 @@ async fn a_service_obeys_pauses_and_consumers_that_share_a_queue_stop_together()
         consign.subscribe(Subscription::new("points", "Other"), other().run(award)).start()
     };
     let service = start().await.unwrap();
-    let database: consign::consign_store::Database = service.outbox().database().clone().into();
+    let database: consign_store::Database = service.outbox().database().clone().into();
     let set = async |kind, name, paused| {
-        let audit = consign::consign_store::record::Audit::default();
+        let audit = consign_store::record::Audit::default();
         assert!(database.set_paused(kind, name, paused, &audit).await.unwrap());
     };
     service.drain().await;
@@ -294,7 +294,8 @@ async fn a_service_on_kafka_creates_its_topic_and_handles_only_its_event_types()
     until(&pool, "SELECT COALESCE(SUM(amount), 0) FROM award", 100).await;
 
     assert_eq!(within(service.drain()).await.consumers[&name].totals.applied, 1);
-    let admin = consign::kafka::Admin::new(consign::kafka::ConnectOptions::parse(&url).unwrap()).unwrap();
+    let admin =
+        consign_broker::kafka::Admin::new(consign::kafka::ConnectOptions::parse(&url).unwrap()).unwrap();
     admin.within(PATIENCE).delete_topic(&name).await.unwrap();
 }
 
@@ -302,7 +303,8 @@ async fn a_service_on_kafka_creates_its_topic_and_handles_only_its_event_types()
 #[tokio::test]
 #[ignore = "needs Kafka"]
 async fn a_service_on_kafka_publishes_and_consumes_with_the_given_options() {
-    use consign::kafka::{Admin, ConnectOptions, DestinationOptions};
+    use consign::kafka::{ConnectOptions, DestinationOptions};
+    use consign_broker::kafka::Admin;
 
     let (_folder, pool) = files().await;
     let name = unique("options");

@@ -4,12 +4,12 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use consign::consign_core::filter::Hint;
-use consign::consign_core::operation::Operation;
 use consign::consumer::DuplicateFilter;
 use consign::effects::{AnswerRule, Condition, Meaning, Options, SecondCopy, Verdict};
 use consign::service::StartError;
 use consign::{Consign, NewEvent, Running};
+use consign_core::filter::Hint;
+use consign_core::operation::Operation;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use consign_stub::Stub;
 use sqlx::{Sqlite, SqlitePool};

@@ -3,7 +3,7 @@
 //! It does no I/O: it judges the facts of an [`OutboxesStatus`] for the list in [`crate::problems`]. In ordered
 //! mode, a *partition* is a share of the aggregates, which one relay holds at a time.
 
-use consign::internal::shard_subject;
+use consign::group::shard_subject;
 use consign_config::{Config, OutboxConfig};
 use consign_core::finding::counted;
 use consign_core::printed::shell_option;

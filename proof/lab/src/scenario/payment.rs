@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign::NewEvent;
-use consign::effects::{Options, Provider, SecondCopy};
+use consign::effects::{Options, SecondCopy};
+use consign_broker::http::Provider;
 use consign_core::route::DestinationName;
 use consign_stub::{Stub, send};
 use serde_json::json;

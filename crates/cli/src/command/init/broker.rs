@@ -243,7 +243,7 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
 /// Declares the topic with its current partitions and replicas. A new topic gets defaults that fit the cluster.
 #[cfg(feature = "kafka")]
 async fn write_kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
-    consign::kafka::check_topic_name(name).map_err(|error| usage(format!("--name: {error}")))?;
+    consign_broker::kafka::check_topic_name(name).map_err(|error| usage(format!("--name: {error}")))?;
     let Some((_, DestinationConfig::Kafka(cluster))) = draft.config()?.destinations.pop_first() else {
         unreachable!("the section was just written");
     };

@@ -78,7 +78,7 @@ pub fn print(all: &[Checked], repairs: &[RepairRow<'_>], grace: Duration, form: 
                  receives their events",
                     outcome.counts.unjudged - outcome.unverified.unmatched,
                     age::shown(grace)
-                ))
+                ));
             }
             Ok(_) => {}
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use consign::clock::ProcessClock;
-use consign::internal::{RelayGroup, join_group};
+use consign::group::RelayGroup;
 use consign::metrics::counters;
 use consign::partitions::{Partitioned, RelayOutbox};
 use consign::relay::RelaySettings;
@@ -185,7 +185,7 @@ impl<'b> Relays<'b> {
         let is_checked = checked.is_some();
         let opened = checked.map_or_else(|| open_relayed(store, config, outbox), Ok)?;
         let mut spec = describe_relay(self.broker, config, store, outbox, opened.clone());
-        join_group(&mut spec, &self.group);
+        spec.group = Arc::clone(&self.group);
         spec.options.settings = settings(config);
         // Shared tasks do these.
         spec.options.purges_attempts = false;

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use consign::internal::{LedOutbox, ReportedPurge, share_leaderships};
+use consign::group::leaders::{LedOutbox, share_leaderships};
 use consign::partitions::RelayOutbox;
 use consign::retention::RetentionPeriods;
+use consign::retention::reported::ReportedPurge;
 use consign::service::StartError;
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::{self, Wakeup};

@@ -60,19 +60,9 @@ pub struct RelaySpec<B = Database> {
     /// Delivers a changed config to the running relay.
     pub reload: Reload,
     /// The limits that the relays of this process share.
-    pub(crate) group: Arc<RelayGroup>,
+    pub group: Arc<RelayGroup>,
     /// Whether the outbox is in another database than `home`.
-    pub(crate) is_shard: bool,
-}
-
-/// Makes the relay share the limits of `group`.
-pub fn join_group(relay: &mut RelaySpec, group: &Arc<RelayGroup>) {
-    relay.group = Arc::clone(group);
-}
-
-/// Says that the relay's outbox is not in the database in which its problems are reported.
-pub const fn mark_as_shard(relay: &mut RelaySpec) {
-    relay.is_shard = true;
+    pub is_shard: bool,
 }
 
 impl<B: Backend> RelaySpec<B> {
