@@ -1,7 +1,7 @@
 //! - `consumer`: duplicate, conflicting, early and failing deliveries, on a real database and queue
 //! - `outages`: restarts, outages and locks on real servers
 //! - `database_errors`: errors caused by one message, and outages that look the same
-//! - `handler_errors`: boxed and `anyhow` errors; `documentation`: the front page and the guide
+//! - `handler_errors`: boxed and `anyhow` errors; `documentation`: the front page and the manual
 //! - `handler_state`: handlers with state and follow-up events; `json_events`: events from typed values
 //! - `broker_retries`: brokers that redeliver failed messages themselves
 //! - `transaction`: a local transaction and its message in one call

@@ -41,11 +41,3 @@ async fn each_order_earns_points_once() -> Result<(), Box<dyn std::error::Error>
     assert_eq!(points, 150);
     Ok(())
 }
-
-#[test]
-fn the_guide_quotes_this_file() {
-    let (_, section) = include_str!("../../../../docs/guides/rust.md").split_once("## Test your").unwrap();
-    assert!(
-        include_str!("testing.rs").contains(section.split("```").nth(1).unwrap().trim_start_matches("rust"))
-    );
-}
