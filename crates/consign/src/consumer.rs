@@ -24,7 +24,6 @@ use consign_core::consumer::{AnyReceipt, Batch, Bounds, Report, Wait, Worker, Wo
 pub use consign_core::consumer::{ConflictPolicy, ConsumerSettings, ConsumerTotals, DeadLetters};
 use consign_core::declared::{DeclaredChange, DeclaredConsumer};
 use consign_core::delivery::{Delivery, Message};
-use consign_core::filter::NoFilter;
 pub use consign_core::filter::{DuplicateFilter, Hint};
 use consign_core::inbox::{Handler, Inbox, ProcessError, Processed, Unit};
 use consign_core::operation::Operation;

@@ -10,6 +10,7 @@ use consign::metrics::catalog::{
     CONSUMER_EXTERNAL, LATE_EVENTS, MATCHED, QUEUE_MISSING, UNAPPLIED, VERIFIED,
 };
 use consign_config::parts::store::connect::has_shards;
+use consign_core::ports::StoreError;
 use consign_operations::reconcile::continuous::Verifier;
 use consign_operations::reconcile::continuous::problem::VerificationProblemKind;
 use consign_operations::reconcile::continuous::report::VerificationReport;
@@ -78,8 +79,9 @@ async fn verify_and_export(dashboard: &Dashboard, deployment: &Deployment) {
 
         if dashboard.is_exported() {
             let (reports, failure) = VerificationReport::read_all(config, &store.home).await;
-            // After a failure the gauges keep their values, so that the verified time shows the stall.
-            if failure.is_none() {
+            // In an outage the gauges keep their values, so that the verified time shows the stall. A state that cannot
+            // be parsed concerns only its own consumer.
+            if matches!(failure, None | Some(StoreError::Data(_))) {
                 export(dashboard, &reports);
             }
             *lock(&dashboard.verification) = reports;

@@ -221,7 +221,7 @@ fn may_predate(event: &Event, time: Duration) -> bool {
 }
 
 /// A table that was never created holds nothing.
-fn unless_missing<T: Default>(result: Result<T, StoreError>) -> Result<T, StoreError> {
+pub(crate) fn unless_missing<T: Default>(result: Result<T, StoreError>) -> Result<T, StoreError> {
     match result {
         Err(error) if is_missing(&error) => Ok(T::default()),
         result => result,

@@ -46,7 +46,7 @@ impl RelayedTable {
     pub async fn read_all(database: &Database) -> Result<Vec<Self>, StoreError> {
         let mut all = Vec::new();
         for (text, shares_tables) in read_entry_of_all_schemas(database, EntrySubject::Destinations).await? {
-            let entry = Entry::parse(Some(&text)).unwrap_or_default();
+            let entry = Entry::parse(Some(&text))?;
             all.extend(entry.tables().map(|table| Self { shares_tables, ..table }));
         }
         Ok(all)
@@ -81,6 +81,11 @@ impl RelayedTable {
         let is_understood = |record: &Self| !record.targets.contains(&RouteTarget::Unknown);
         self.inbox.is_some() && self.inbox == other.inbox && is_understood(self) && is_understood(other)
     }
+}
+
+/// Fails if the record in this session's own tables cannot be parsed.
+pub(crate) async fn check_record(home: &Database) -> Result<(), StoreError> {
+    Entry::parse(VersionedEntry::read(home, EntrySubject::Destinations).await?.text.as_deref()).map(drop)
 }
 
 /// Returns the name of the config's direct push consumer, if the outboxes deliver to nothing else.
@@ -153,8 +158,8 @@ impl RelayRecorder {
     async fn record(&self, tables: &[RelayedTable]) -> Result<(), StoreError> {
         loop {
             let stored = VersionedEntry::read(&self.home, EntrySubject::Destinations).await?;
-            // Another version may need an entry that this one cannot parse.
-            let Some(before) = Entry::parse(stored.text.as_deref()) else { return Ok(()) };
+            // `status` shows an entry that cannot be parsed. The relay must still announce itself.
+            let Ok(before) = Entry::parse(stored.text.as_deref()) else { return Ok(()) };
             let mut after = before.clone();
             for table in tables {
                 after.set(table);

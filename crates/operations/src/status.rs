@@ -25,8 +25,8 @@ use consign_store::status::{HeldDeliveries, InboxStatus};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::changes::consumer_changes;
 use crate::changes::routes::{diverted_applied_types, diverted_declared_types};
+use crate::changes::{consumer_changes, unless_missing};
 use crate::lookup_errors::is_unavailable;
 use crate::output::Exit;
 use crate::pause::{self, Pause};
@@ -34,6 +34,7 @@ use crate::problems::processes::reported;
 use crate::problems::waiting::skip_advice;
 use crate::problems::{Assessment, RuntimeProblem};
 use crate::reconcile::continuous::report::VerificationReport;
+use crate::relayed_tables::check_record;
 use crate::schema_layout::unread_outbox_findings;
 
 pub(crate) mod checks;
@@ -229,6 +230,7 @@ async fn read_service(
     if let Some(error) = failure.filter(|error| !is_missing(error)) {
         notes.fail_without_note(format!("the results of the verification cannot be read: {error}"));
     }
+    notes.unless_failed("the record of relays", unless_missing(check_record(&store.home).await));
     let groups = groups::read(config, &verification, notes).await?;
     let processes =
         notes.unless_failed("the reports of running processes", processes::read(&store.home).await);

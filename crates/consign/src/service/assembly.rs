@@ -80,7 +80,7 @@ pub trait Monitor: Send + Sync + 'static {
 
     /// Receives the record of the failing claims and settles of an outbox's relay.
     #[doc(hidden)]
-    fn watch_stalls(&self, _outbox: &str, _stalls: Arc<crate::internal::Stalls>) {}
+    fn watch_stalls(&self, _outbox: &str, _stalls: Arc<crate::problems::stalls::Stalls>) {}
 
     /// Wraps the task of the relay of an outbox.
     fn watch_relay(self: Arc<Self>, _outbox: &str, relay: Work<Totals>) -> Work<Totals> {

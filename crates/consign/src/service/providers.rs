@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use consign_broker::http::Provider;
 use consign_core::relay::RelaySettings;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_store::Backend;
@@ -17,7 +18,7 @@ use super::{Consign, StartError};
 use crate::adapters::AnyDestination;
 use crate::clock::ProcessClock;
 use crate::dialect::Supported;
-use crate::effects::{Effects, Options, Provider};
+use crate::effects::{Effects, Options};
 
 pub(super) struct HttpDestination {
     name: DestinationName,

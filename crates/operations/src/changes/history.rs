@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::outbox_names::OutboxNames;
 use super::unless_missing;
+use crate::stored_state;
 
 /// Stored as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,11 +75,11 @@ pub struct IdentityChange {
 }
 
 impl ChangeHistory {
-    /// An entry that cannot be parsed counts as absent, so the history begins again.
+    /// Fails with [`StoreError::Data`] if the entry cannot be parsed.
     pub async fn read(database: &Database) -> Result<(VersionedEntry, Self), StoreError> {
         let entry = VersionedEntry::read(database, EntrySubject::Consumers).await?;
-        let history = entry.text.as_ref().and_then(|text| serde_json::from_str(text).ok());
-        Ok((entry, history.unwrap_or_default()))
+        let history = stored_state::parse(EntrySubject::Consumers, entry.text.as_deref())?;
+        Ok((entry, history))
     }
 
     /// Returns the history as if the config's consumers and relays started now, and the database's time.

@@ -145,7 +145,15 @@ impl Verifier {
         let deadline = Instant::now() + self.interval * 3 / 4;
         let mut turns = Vec::new();
         for name in report::verifiable_names(&self.config) {
-            turns.extend(self.take_turn(name).await?);
+            match self.take_turn(name.clone()).await {
+                Ok(turn) => turns.extend(turn),
+                // `status` shows a state that cannot be parsed. A process of another version may understand it.
+                Err(error) if matches!(error.downcast_ref(), Some(StoreError::Data(_))) => {
+                    Stored::renew(&self.store.home, &name).await?;
+                    hold_lease(&self.store.home, &name, &self.holder, Duration::ZERO).await?;
+                }
+                Err(error) => return Err(error),
+            }
         }
         if turns.is_empty() {
             self.opened = None;

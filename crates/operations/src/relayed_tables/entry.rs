@@ -1,10 +1,13 @@
 //! The stored form of the record. It keeps what a later version has written and this one does not understand.
 
 use consign_config::RouteTarget;
+use consign_core::ports::StoreError;
+use consign_store::operators::entry::EntrySubject;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::RelayedTable;
+use crate::stored_state;
 
 /// The tables are in the order of their first record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,9 +25,9 @@ struct StoredTable {
 }
 
 impl Entry {
-    /// Returns `None` if the text does not even show which tables it describes.
-    pub(super) fn parse(text: Option<&str>) -> Option<Self> {
-        text.map_or_else(|| Some(Self::default()), |text| serde_json::from_str(text).ok())
+    /// Fails if the text does not even show which tables it describes.
+    pub(super) fn parse(text: Option<&str>) -> Result<Self, StoreError> {
+        stored_state::parse(EntrySubject::Destinations, text)
     }
 
     pub(super) fn to_text(&self) -> String {
@@ -83,9 +86,9 @@ mod tests {
 
     #[test]
     fn only_an_absent_entry_is_empty() {
-        assert_eq!(Entry::parse(None), Some(Entry::default()));
+        assert_eq!(Entry::parse(None), Ok(Entry::default()));
         for text in ["", "{", "{}", r#"{"tables": [{"name": "a"}]}"#] {
-            assert_eq!(Entry::parse(Some(text)), None, "{text}");
+            assert!(Entry::parse(Some(text)).is_err(), "{text}");
         }
     }
 }

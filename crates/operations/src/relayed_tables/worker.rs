@@ -32,7 +32,7 @@ pub async fn reserve_outbox(
     let home = outbox.database();
     loop {
         let stored = VersionedEntry::read(home, EntrySubject::Destinations).await?;
-        let before = Entry::parse(stored.text.as_deref());
+        let before = Entry::parse(stored.text.as_deref()).ok();
         let recorded = before.as_ref().map_or_else(|| Some(unknown_record()), |it| it.get(&own.table));
 
         let user = match recorded {

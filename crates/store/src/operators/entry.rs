@@ -19,8 +19,8 @@ use crate::operators::record::draft::AuditDraft;
 use crate::sql::{ENTRY_SELECT, ENTRY_UPDATE, PROCESS_INSERT};
 use crate::table::numbers::{count, micros};
 
-/// Precedes the stored text, so that it is not valid JSON. The dashboards of earlier releases would otherwise
-/// show the entry as a process.
+/// Precedes the stored text, so that it is not valid JSON. Readers of the table tell an entry from the report of a
+/// process by that.
 const PREFIX: &str = "state ";
 
 /// What an entry holds. `process_select.sql` leaves out these subjects.
@@ -35,7 +35,8 @@ pub enum EntrySubject<'a> {
 }
 
 impl EntrySubject<'_> {
-    fn name(self) -> String {
+    /// Returns the value of the column `subject`.
+    pub fn name(self) -> String {
         match self {
             Self::Verification(consumer) => format!("verification {consumer}"),
             Self::Consumers => "consumers".into(),

@@ -199,7 +199,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         batch: &BatchSelection<'_>,
     ) -> Result<Vec<Settled>, StoreError> {
         let needs_write: Vec<bool> = {
-            let mut leader = self.leadership.leader();
+            let leader = self.leadership.leader();
             batch.settlements.iter().map(|one| leader.needs_write(one)).collect()
         };
         let to_write =

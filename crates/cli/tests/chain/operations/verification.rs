@@ -24,6 +24,7 @@ mod healthy;
 mod losses;
 mod push_records;
 mod reprocessed;
+mod unparsable;
 mod upgrade;
 
 on_both! {

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use consign_core::relay::{Order, RelaySettings};
 use consign_store::mapping::OutboxMapping;
+use consign_store::retention::{AttemptLog, Keeping, OnSent};
 use consign_store::{Backend, Database, Outbox, PayloadColumn, Schema, SourceTable};
 
 use crate::partitions::{LEASE, PARTITIONS, RelayOutbox};
-use crate::retention::{AttemptLog, Keeping, OnSent, RetentionPeriods};
+use crate::retention::RetentionPeriods;
 
 /// How the relays of one outbox share its events.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,6 +11,7 @@ use std::time::Duration;
 use anyhow::{anyhow, ensure};
 use consign_config::Config;
 use consign_config::parts::Store;
+use consign_core::ports::StoreError;
 use consign_core::verification::{Baseline, Range};
 use consign_store::Database;
 use futures_util::{StreamExt, stream};
@@ -55,9 +56,13 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
     let routing = routing_of(config);
     let mut states = Vec::new();
     for name in &names {
-        let (entry, mut stored) = Stored::read(&store.home, name).await?;
+        let (entry, mut stored) = match Stored::read(&store.home, name).await {
+            // A state that cannot be parsed concerns only its own consumer.
+            Err(StoreError::Data(_)) => continue,
+            read => read?,
+        };
         stored.discard_outdated_baselines(routing, entry.now);
-        states.push(stored);
+        states.push((name, stored));
     }
 
     let gaps_max = spans_per_outbox(config.outboxes.len()) / SPANS_PER_GAP;
@@ -72,7 +77,7 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
             store: Ok(store.outbox(outbox)?),
         });
         // A *ledger* is one outbox's part of a consumer's stored state.
-        if !states.iter().all(|stored| stored.has_begun(|ledger| reader.owns(ledger))) {
+        if !states.iter().all(|(_, stored)| stored.has_begun(|ledger| reader.owns(ledger))) {
             reading.push(Box::pin(read(reader, gaps_max, search_until)));
         }
     }
@@ -87,7 +92,7 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
 
     let baselines: Vec<_> = answers.into_iter().flatten().collect();
     if !baselines.is_empty() {
-        for name in &names {
+        for (name, _) in &states {
             write(&store.home, name, routing, &baselines).await?;
         }
     }

@@ -163,25 +163,28 @@ pub(super) fn verifiable_names(config: &Config) -> Vec<String> {
 }
 
 impl VerificationReport {
-    /// Reads the stored results of all consumers. If that fails, they are "not verified", and the error is returned too.
+    /// Reads the stored results of all consumers. Those that cannot be read are "not verified", and the last error is
+    /// returned too. It is [`StoreError::Data`] only if the other consumers' results were read.
     pub async fn read_all(config: &Config, home: &Database) -> (Vec<Self>, Option<StoreError>) {
         let mut reports = blank_reports(config);
-        let mut failure = None;
+        let mut failure: Option<StoreError> = None;
         for report in reports.iter_mut().filter(|report| report.reason.is_none()) {
-            if failure.is_none() {
-                match Stored::read(home, &report.consumer).await {
-                    Ok((entry, stored)) => {
-                        *report = Self {
-                            is_external: report.is_external,
-                            ..stored.report(&report.consumer, entry.now)
-                        }
-                    }
-                    Err(error) => failure = Some(error),
+            let read = match &failure {
+                None | Some(StoreError::Data(_)) => Stored::read(home, &report.consumer).await,
+                Some(outage) => Err(outage.clone()),
+            };
+            match read {
+                Ok((entry, stored)) => {
+                    *report = Self {
+                        is_external: report.is_external,
+                        ..stored.report(&report.consumer, entry.now)
+                    };
                 }
-            }
-            if let Some(error) = &failure {
-                report.reason = Some(format!("cannot read the results: {error}"));
-                report.cause = Some(UnverifiedCause::Failure);
+                Err(error) => {
+                    report.reason = Some(format!("cannot read the results: {error}"));
+                    report.cause = Some(UnverifiedCause::Failure);
+                    failure = Some(error);
+                }
             }
         }
         for report in &mut reports {

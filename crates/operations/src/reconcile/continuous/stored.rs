@@ -2,7 +2,7 @@
 //!
 //! Earlier events cannot be judged by new routes or keys, so two hashes detect config changes. `routing` covers the
 //! routes, bindings and keys of all configs, and `inputs` only those that concern this consumer. The verification
-//! restarts if both have changed. `routing` is still needed because earlier releases know only that hash.
+//! restarts if both have changed. `routing` is still needed because a state of data format 6 has only that hash.
 //!
 //! A *baseline* marks the events that an outbox had already sent before its relay first started. They came from an
 //! earlier publisher, and are not verified.
@@ -17,10 +17,12 @@ use consign_store::operators::entry::{EntrySubject, VersionedEntry};
 use consign_store::record::Audit;
 use serde::{Deserialize, Serialize};
 
+use crate::stored_state;
+
 /// Stored as JSON. Times are since the Unix epoch.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[expect(clippy::struct_excessive_bools, reason = "the stored format is shared with earlier releases")]
+#[expect(clippy::struct_excessive_bools, reason = "the fields are a stored format")]
 pub struct Stored {
     pub verification: Verification,
     /// The `routing_digest` of the last round.
@@ -41,7 +43,7 @@ pub struct Stored {
     /// An operator has accepted the loss of events that were sent before this time.
     pub accepted_until: Option<Duration>,
 
-    // A round of an earlier release drops the following fields.
+    // A state of data format 6 lacks the following fields.
     /// The recipient's `inputs_digest`.
     pub inputs: Option<u64>,
     /// The names of the outboxes that have matched events.
@@ -66,12 +68,22 @@ pub struct Stored {
 }
 
 impl Stored {
-    /// Returns the state, with the entry that [`Self::write`] needs to detect a concurrent change. An entry that
-    /// cannot be parsed counts as absent, so the verification begins again.
+    /// Returns the state, with the entry that [`Self::write`] needs to detect a concurrent change. Fails with
+    /// [`StoreError::Data`] if the entry cannot be parsed.
     pub async fn read(home: &Database, name: &str) -> Result<(VersionedEntry, Self), StoreError> {
+        let subject = EntrySubject::Verification(name);
+        let mut entry = VersionedEntry::read(home, subject).await?;
+        let stored = stored_state::parse(subject, entry.text.take().as_deref())?;
+        Ok((entry, stored))
+    }
+
+    /// Writes the entry again without parsing it. It would otherwise expire, and then count as absent.
+    pub async fn renew(home: &Database, name: &str) -> Result<(), StoreError> {
         let mut entry = VersionedEntry::read(home, EntrySubject::Verification(name)).await?;
-        let stored = entry.text.take().and_then(|text| serde_json::from_str(&text).ok());
-        Ok((entry, stored.unwrap_or_default()))
+        if let Some(text) = entry.text.take() {
+            entry.replace(home, &text, None).await?;
+        }
+        Ok(())
     }
 
     /// Returns false if another process has changed the entry since it was read. If an operator accepts losses,
