@@ -191,9 +191,8 @@ fn ids(checker: &mut Checker<'_>, key: &str, prefix: Option<String>, bytes: &str
     IdSettings { prefix, bytes }
 }
 
-/// Reports outboxes whose URLs differ, but lead to one table. Their relays would publish each other's events.
+/// Rejects outboxes whose URLs differ, but lead to one table. Their relays would publish each other's events.
 fn check_distinct_tables(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], store: &StoreConfig) {
-    const FIX: &str = "give each outbox its own table";
     let mut owners = BTreeMap::new();
     for (index, outbox) in outboxes.iter().enumerate() {
         let Some(place) = table_address(outbox, store) else { continue };
@@ -202,18 +201,12 @@ fn check_distinct_tables(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], s
         if other.database == outbox.database {
             continue;
         }
-        let entry = checker.outbox_key(index);
-        let key = format!("{entry}.table");
+        let key = format!("{}.table", checker.outbox_key(index));
         let text = format!(
-            "outboxes {:?} and {:?} have different URLs, but the same table",
+            "outboxes {:?} and {:?} have different URLs, but the same table: give each outbox its own table",
             other.name, outbox.name
         );
-        // Earlier releases accepted this mistake in entries without `each`, so there it is only a warning.
-        if checker.has(&format!("{entry}.each")) {
-            checker.reject(&key, format!("{text}: {FIX}"));
-        } else {
-            checker.add_finding(Finding::warning("outbox-table-shared", key, text, FIX));
-        }
+        checker.reject(&key, text);
     }
 }
 

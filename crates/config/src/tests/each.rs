@@ -94,14 +94,14 @@ fn a_reload_may_add_and_remove_outboxes_but_not_change_one() {
 }
 
 #[test]
-fn outboxes_whose_urls_lead_to_one_table_are_reported() {
+fn outboxes_whose_urls_lead_to_one_table_are_rejected() {
     let read = |outboxes: &str| {
         let text = format!("store.url = 'mysql://app@localhost/shop'\n{outboxes}");
         crate::Config::read("consign.toml", &text, ".".as_ref(), &crate::Environment::default())
     };
     let is_shared = |second: &str| {
-        let config = read(&format!("[[outbox]]\n[[outbox]]\nname = 'other'\n{second}")).unwrap();
-        config.findings.iter().any(|finding| finding.code == "outbox-table-shared")
+        let error = read(&format!("[[outbox]]\n[[outbox]]\nname = 'other'\n{second}")).err();
+        error.inspect(|error| assert!(error.to_string().contains("but the same table"), "{error}")).is_some()
     };
 
     let error = read(
