@@ -17,8 +17,8 @@
 //! Time alone never makes an event lost: `progress` decides whether the consumer has passed it. `matching` decides
 //! whether an absent record means anything. `round` reads the outboxes, through the port [`SentEvents`].
 //!
-//! Earlier releases read and write the same state. They drop a field that they do not know, and discard the whole state if
-//! it has an unknown variant. So a new field needs a default, and no stored enum may grow (decision 0024).
+//! During an upgrade, two versions share the state. A version drops the fields that it does not know, and cannot read an
+//! unknown variant. So a new field needs a default, and no stored enum may grow (decision 0024).
 //!
 //! All times are durations since the Unix epoch, by the clock of the database that stores the [`Verification`].
 //!
@@ -220,7 +220,7 @@ pub struct Verification {
     /// From the first round to the furthest time that was ever verified.
     #[serde(default)]
     ever_verified: Option<std::ops::Range<Duration>>,
-    /// No round has matched an event that was created before this time. Zero if an earlier release has run a round.
+    /// No round has matched an event that was created before this time. Zero if the stored state lacks this field.
     #[serde(default)]
     no_match_before: Duration,
 }

@@ -1,8 +1,7 @@
 //! Describes why a process is not ready.
 //!
 //! The dashboard serves lines of the form `PART: REASON` at `/readyz`, where the *part* names a component of the
-//! process. It stores them for `consign status`, each with its [`UnreadyPart`]. Earlier releases parse the stored
-//! lines, so their format must not change.
+//! process. It stores them for `consign status`, each with its [`UnreadyPart`].
 
 use std::collections::BTreeMap;
 

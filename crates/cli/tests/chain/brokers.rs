@@ -59,7 +59,7 @@ fn apply_topology(deployment: &Deployment, text: &str) -> CommandOutput {
     run_command(&["topology", "apply"], &write_destination(deployment, text))
 }
 
-/// Applies a topology that has errors, as an earlier release or another tool may have.
+/// Applies a topology that has errors, as another tool may have.
 fn force_topology(deployment: &Deployment, text: &str) -> CommandOutput {
     run_command(&["topology", "apply", "--force"], &write_destination(deployment, text))
 }

@@ -94,7 +94,7 @@ async fn an_outbox_is_not_reported_while_its_relay_runs_even_if_that_publishes_n
     deployment.run("UPDATE consign_process SET held_until = now()").await;
     assert!(is_reported(&separate, OTHER));
 
-    // A relay of the Rust library or of an earlier release makes no announcement, but holds a lease or a claim.
+    // A relay of the Rust library makes no announcement, but holds a lease or a claim.
     deployment.run("INSERT INTO consign_partition VALUES ('outbox_event', 0, 0, 'old', 't', now() + INTERVAL '1 hour')").await;
     assert!(!is_reported(&separate, OTHER));
     deployment.run("DELETE FROM consign_partition").await;

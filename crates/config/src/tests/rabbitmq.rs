@@ -177,9 +177,9 @@ mod declarations {
         assert!(zero[0].contains("not a whole number of seconds"), "{zero:?}");
     }
 
-    /// Earlier releases accepted these settings, so they produce findings instead of startup errors.
+    /// These mistakes are findings, so that the commands can still work with a broker that has such a topology.
     #[test]
-    fn previously_accepted_topologies_load_and_report_findings_offline() {
+    fn faulty_topologies_load_and_report_findings_offline() {
         let topology = topology(
             r#"
             exchange = { name = "orders", type = "headers" }

@@ -60,8 +60,8 @@ pub(super) fn pushed(
     // The id is the handler's idempotency key, so its input must never change between releases.
     //
     // An operator can reprocess a conflict, which pushes a second message under the same business key. The compared
-    // values give that push its own id. Earlier releases had no default comparison of the whole content, so that
-    // one is left out unless the message is reprocessed.
+    // values give that push its own id. The stored ids do not depend on the default comparison of the whole content, so
+    // that one is left out unless the message is reprocessed.
     let omits_comparison = comparison.is_content() && header(message, REPROCESSED_HEADER).is_none();
     let compared = if omits_comparison { String::new() } else { comparison.text() };
     let id = uuid_of(&format!("push {consumer} {} {key} {compared}", key.len()));

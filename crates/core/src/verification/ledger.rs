@@ -31,7 +31,7 @@
 //!
 //! A span is *open* while it is `Unread`, `Waiting` or `Lost`. The outbox is verified up to its oldest open span.
 //!
-//! These types are stored and shared with earlier releases, so their fields and variants must keep their names.
+//! These types are stored, so their fields and variants must keep their names.
 
 use std::time::Duration;
 

@@ -132,7 +132,7 @@ impl Verification {
             match span.state {
                 SpanState::Skipped => continue,
                 SpanState::Unread | SpanState::Waiting { .. } => summary.waiting += span.open_events(),
-                // An earlier release has discarded this span's counts, so the period starts after the span.
+                // An older data format has not kept this span's counts, so the period starts after the span.
                 SpanState::Complete { .. } if !span.has_found_counts() => {
                     summary.since = summary.since.max(Some(span.sent_before));
                 }

@@ -16,7 +16,7 @@ use super::entry::{Entry, unknown_record};
 pub enum OutboxUser {
     /// The record names these destinations.
     Recorded(BTreeSet<RouteTarget>),
-    /// A relay runs that has left no record: one without routes, of the Rust library, or of an earlier release.
+    /// A relay runs that has left no record: one without routes, or of the Rust library.
     Unrecorded,
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct ProcessReport {
     pub command: String,
     /// Why the process is not ready.
     pub unready: Vec<String>,
-    /// The part that a line of `unready` is about. Earlier releases store none.
+    /// The part that a line of `unready` is about.
     pub unready_parts: BTreeMap<String, UnreadyPart>,
     pub is_draining: bool,
     /// Why it cannot serve some outboxes, while it serves others.

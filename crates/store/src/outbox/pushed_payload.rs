@@ -5,7 +5,7 @@
 //! | The column | `payload` holds | Added header |
 //! |---|---|---|
 //! | keeps the payload | the payload | none |
-//! | rewrites JSON | the rewritten JSON, which a relay of an earlier release sends | the original text |
+//! | rewrites JSON | the rewritten JSON | the original text |
 //! | may reject the payload | a JSON string with the payload in base64 | the encoding |
 
 use base64::Engine;

@@ -16,7 +16,7 @@ on_every_database!(
     suggested_config_changes_fix_their_findings
 );
 
-/// SQLite's dead-letter table as the first releases created it.
+/// SQLite's dead-letter table of data format 1.
 const BEFORE: &str = "CREATE TABLE before AS SELECT consumer_name, content_digest, business_key, message_id, message_type, source, \
                       reason, headers, payload, payload_bytes, count, first_seen_at, last_seen_at, resolved_at, resolution \
                       FROM consign_dead_delivery; DROP TABLE consign_dead_delivery; \

@@ -240,7 +240,7 @@ async fn neither_the_record_nor_the_refusal_has_a_secret() {
     assert!(!record.contains("s3cr3t") && !refusal.contains("s3cr3t"), "{record}\n{refusal}");
 }
 
-/// A relay of an earlier release writes no record.
+/// A relay of the Rust library writes no record.
 async fn a_used_table_without_a_record_gets_only_a_note(database: Database) {
     const NOTE: &str = "a relay has already used outbox_event";
     let deployment = Deployment::new(database, Broker::Embedded).await;

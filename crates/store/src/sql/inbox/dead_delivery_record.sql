@@ -1,7 +1,7 @@
 -- Purpose: stores a message as a dead letter. A duplicate increments the count.
 -- Locks: the row.
--- Why: the caller then checks that the row is this message's own. The payload is rewritten because earlier releases
---   truncated it.
+-- Why: the caller then checks that the row is this message's own. The payload is rewritten because an older data
+--   format may have truncated it.
 INSERT INTO "consign_dead_delivery" (
     "consumer_name",
     "content_digest",

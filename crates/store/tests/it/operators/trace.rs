@@ -147,7 +147,7 @@ async fn a_message_is_found_by_its_key_and_its_content(place: Place) {
     assert_eq!(inbox.trace_key(CONSUMER, "order:2").await.unwrap(), TracedKey::default());
 }
 
-/// Only the outbox and marker tables exist, as in the first release.
+/// Only the outbox and marker tables exist.
 async fn missing_tables_are_treated_as_empty(place: Place) {
     let site = Site::contract(place).await;
     let operation = Operation { consumer: "sms".into(), key: "order:1".into(), ..Operation::default() };

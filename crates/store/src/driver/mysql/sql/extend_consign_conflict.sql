@@ -1,4 +1,4 @@
--- Purpose: adds the columns that a conflict table from an earlier release lacks, in one statement.
+-- Purpose: adds the columns that a conflict table of an older data format lacks, in one statement.
 -- Locks: a metadata lock on the table. Writers are blocked while the rows are numbered.
 ALTER TABLE `consign_conflict` ALGORITHM = DEFAULT
 -- ? !id: , ADD COLUMN `id` BIGINT NOT NULL AUTO_INCREMENT FIRST, ADD UNIQUE KEY `idx_id` (`id`)

@@ -1,3 +1,3 @@
--- Purpose: adds the columns that an attempt log from an earlier release lacks.
+-- Purpose: adds the columns that an attempt log of an older data format lacks.
 -- Locks: the write lock, held by the migration.
 -- ? !started_at: ALTER TABLE "consign_attempt" ADD COLUMN "started_at" TEXT NULL;

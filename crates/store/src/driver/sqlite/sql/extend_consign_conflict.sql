@@ -1,4 +1,4 @@
--- Purpose: copies the conflicts from an earlier release's table into one with ids and message columns.
+-- Purpose: copies the conflicts from the table of an older data format into one with ids and message columns.
 -- Locks: the write lock, held by the migration, which rolls back completely if a step fails.
 -- Why: SQLite cannot add an auto-increment key to an existing table. create_consign_conflict.sql creates the new table as
 --   "consign_conflict_next".

@@ -1,4 +1,4 @@
--- Purpose: copies the dead letters from an earlier release's table into one with ids.
+-- Purpose: copies the dead letters from the table of an older data format into one with ids.
 -- Locks: the write lock, held by the migration, which rolls back completely if a step fails.
 -- Why: SQLite cannot add an auto-increment key to an existing table. create_consign_dead_delivery.sql creates the new table as
 --   "consign_dead_delivery_next".
