@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign::service::assembly::RelayOptions;
-use consign_core::finding::Finding;
 use consign_store::SourceTable;
 use consign_store::ids::{IdSettings, UuidBytes};
 use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};

@@ -97,17 +97,9 @@ where
 
     /// Like [`run`](Self::run), but obeys the `pauses` of the database of `table`, which is the table of
     /// [`store`](Self::store). It publishes nothing before it has read them.
-    pub async fn run_with_pauses<B: Backend>(
-        self,
-        shutdown: Shutdown,
-        pauses: Pauses,
-        table: Outbox<B>,
-    ) -> Totals {
-        self.run_in_service(shutdown, pauses, table, None).await
-    }
-
-    /// Like [`run_with_pauses`](Self::run_with_pauses). `lease` is the duration of the relay's leader lease or
-    /// partition leases, if it has any. Such a relay stands by if another relay reaches more brokers.
+    ///
+    /// `lease` is the duration of the relay's leader lease or partition leases, if it has any. Such a relay stands by
+    /// if another relay reaches more brokers.
     pub(crate) async fn run_in_service<B: Backend>(
         self,
         shutdown: Shutdown,

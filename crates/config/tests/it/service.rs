@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use consign::Consign;
 use consign::relay::{DeadHead, RelaySettings};
-use consign::retention::{AttemptLog, RetentionPeriods};
+use consign::retention::RetentionPeriods;
 use consign::service::Subscription;
 use consign_config::parts::service::{consumer_settings, relay_options};
 use consign_config::{Config, Environment};
 use consign_store::SourceTable;
 use consign_store::mapping::Identifier;
+use consign_store::retention::AttemptLog;
 use sqlx::{Sqlite, SqlitePool};
 
 const EMBEDDED: &str = "[destination.bus]\ntype = 'embedded'\npath = 'queue.db'\n";

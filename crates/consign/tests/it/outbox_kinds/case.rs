@@ -6,13 +6,12 @@ use std::time::Duration;
 
 use consign::clock::ProcessClock;
 use consign::partitions;
-use consign::relay::{
-    DeadHead, DestinationName, RelayRuntime, RelaySettings, RouteTable, Rule, Template, Totals,
-};
+use consign::relay::{DeadHead, RelayRuntime, RelaySettings, Totals};
 use consign::reload::Reload;
 use consign::service::assembly::{RelayMode, RelayOptions};
 use consign::shutdown::{ShutdownTrigger, shutdown};
 use consign::wakeup::Wakeup;
+use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::{ColumnValue, Database, SourceTable, WhenSent};
 use consign_testkit::waiting::{PATIENCE, QUICKLY, poll};
