@@ -5,8 +5,9 @@ use std::path::Path;
 const INDEX: &str = "proof/advice.tsv";
 
 /// Hyphenated strings that look like finding codes but are not.
-const OTHERS: [&str; 12] = [
+const OTHERS: [&str; 13] = [
     "at-most-once",
+    "consign-no-such-row",
     "drop-head",
     "exchange-as-configured",
     "json-with-schema",

@@ -21,6 +21,7 @@ use crate::sql::{File, INTROSPECT_AUTOMATIC, INTROSPECT_TABLE};
 use crate::table::introspection::{Column, Index, TableShape};
 use crate::table::mapping::{Identifier, Names, OutboxMapping, PENDING_INDEX, own_names};
 
+pub(crate) mod constraint;
 pub(crate) mod new_index;
 pub mod search_path;
 

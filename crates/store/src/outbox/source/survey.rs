@@ -11,6 +11,7 @@ use super::layout::Layout;
 use super::state::{Intake, StrandedRows};
 use super::table::SourceTable;
 use crate::driver::catalog;
+use crate::driver::catalog::constraint;
 use crate::driver::catalog::new_index::NewIndex;
 use crate::driver::database::Database;
 use crate::driver::rendered::Sql;
@@ -198,7 +199,7 @@ impl Database {
             Err(StoreError::Schema(_)) => Ok(Vec::new()),
             definitions => Ok(definitions?
                 .iter()
-                .find_map(|it| status_column::checked(it, &column.name, self.dialect().lexicon))
+                .find_map(|it| constraint::checked(it, &column.name, self.dialect().lexicon))
                 .unwrap_or_default()),
         }
     }
