@@ -7,7 +7,7 @@ from consign_outbox.sqlalchemy import Inbox, emit
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
-inbox = Inbox("app", create_engine(os.environ["DATABASE_URL"]), schema="consign", joins="explicit")
+inbox = Inbox("app", create_engine(os.environ["DATABASE_URL"]), schema="consign")
 app = inbox.asgi(Path("webhook.key").read_text())
 
 

@@ -13,7 +13,7 @@ app = Flask(__name__)
 app.config["SQLALCHEMY_DATABASE_URI"] = os.environ["DATABASE_URL"]
 db = SQLAlchemy(app)
 
-inbox = Inbox("points", db.session, joins="explicit")  # not db.engine: the handler writes through db.session
+inbox = Inbox("points", db.session)  # not db.engine: the handler writes through db.session
 endpoint = inbox.wsgi(os.environ["WEBHOOK_SECRET"])
 app.add_url_rule("/events", "events", lambda: endpoint, methods=["POST"])
 

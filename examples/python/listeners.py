@@ -8,7 +8,7 @@ from consign_outbox.sqlalchemy import Inbox
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
-inbox = Inbox("app", create_engine(os.environ["DATABASE_URL"]), joins="explicit")
+inbox = Inbox("app", create_engine(os.environ["DATABASE_URL"]))
 app = inbox.asgi(Path("webhook.key").read_text())
 
 

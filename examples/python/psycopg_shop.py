@@ -10,7 +10,7 @@ from psycopg import Connection
 from psycopg_pool import ConnectionPool
 
 pool = ConnectionPool(os.environ["DATABASE_URL"], open=True)
-inbox = Inbox("points", pool.connection, joins="explicit")
+inbox = Inbox("points", pool.connection)
 app = inbox.asgi(os.environ["WEBHOOK_SECRET"])
 
 

@@ -24,7 +24,7 @@ def pay(session: Session, order: OrderPaid) -> None:
     emit(session, "OrderPaid", order, aggregate_id=order.order_id)
 
 
-inbox = Inbox("points", engine, joins="explicit")
+inbox = Inbox("points", engine)
 
 
 @inbox.handler(

@@ -9,7 +9,7 @@ from consign_outbox.django import Inbox, emit
 from consign_outbox.testing import assert_emitted, deliver
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
-from django.db import DatabaseError, connection, transaction
+from django.db import DatabaseError, connection, connections, transaction
 from django.urls import path
 
 import fixture
@@ -54,7 +54,7 @@ def once(key: str, options: dict[str, Any], order: fixture.Order, after: list[st
         return inbox.once(key, lambda: handler(order), **options)
     with fixture.deferring_errors() as catching, transaction.atomic():
         with catching:
-            has_run = inbox.once(key, lambda: handler(order), **options)
+            has_run = inbox.once(key, lambda: handler(order), **options, within=connections["default"])
         for statement in after:
             execute(statement)
     return has_run
@@ -65,7 +65,7 @@ def batch(calls: list[dict[str, Any]], results: list[str]) -> None:
         for call in calls:
             with fixture.recording_errors(results):
                 work = partial(handler, order=call["payload"])
-                results.append(str(inbox.once(call["key"], work)).lower())
+                results.append(str(inbox.once(call["key"], work, within=connections["default"])).lower())
 
 
 def execute(statement: str) -> None:

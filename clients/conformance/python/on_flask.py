@@ -48,7 +48,7 @@ def once(key: str, options: dict[str, Any], order: fixture.Order, after: list[st
             return inbox.once(key, lambda session: handler(session, order), **options)
         load_settings()
         with catching:
-            has_run = inbox.once(key, lambda session: handler(session, order), **options)
+            has_run = inbox.once(key, lambda session: handler(session, order), **options, within=db.session)
         for statement in after:
             db.session.execute(text(statement))
         db.session.commit()

@@ -170,7 +170,8 @@ export class Inbox<Tx> {
   /**
    * Runs `work` in a transaction with a marker for `key`. Returns true if it ran, and false for a duplicate.
    * Throws the error of `work` or the database, a `ConflictError` or a `PartlyAppliedError`. In a joined
-   * transaction, a failure rolls back the marker and the work, and nothing else.
+   * transaction, a failure rolls back the marker and the work, and nothing else. Inside a handler or another
+   * transaction, you must pass the option `tx` or `independent`.
    */
   async once(
     key: string,
@@ -186,8 +187,8 @@ export class Inbox<Tx> {
           "runs: name the operation in each key, or pass the same function",
       );
     }
-    const passed = options.tx ?? undefined; // JavaScript programs also pass null
-    const tx = this.store.findImplicitJoin({ ...options, tx: passed }, work)?.tx ?? passed;
+    const tx = options.tx ?? undefined; // JavaScript programs also pass null
+    this.store.checkJoin({ ...options, tx });
     const begin = tx === undefined ? this.#begin : await this.store.join(tx);
     // The work may use the transaction that was passed, which the store cannot watch.
     const isWatched = options.tx === undefined && !options.optionalTransaction;

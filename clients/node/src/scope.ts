@@ -29,10 +29,6 @@ export class Scope<Tx> implements Guard {
   tx: Tx;
   /** The number of statements that the guard has seen. Only the root counts them. */
   statements = 0;
-  /** The ids of the events that were emitted in this scope itself. */
-  readonly events: string[] = [];
-  /** The ids of the events whose nested `store.transaction` has resolved. Only the root collects them. */
-  readonly nestedEvents: string[] = [];
   readonly root: Scope<Tx>;
   #isOpen = true;
   #hasThrown = false;

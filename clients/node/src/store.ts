@@ -6,12 +6,9 @@ import { type Begin, Scope, type Work } from "./scope.js";
 import { type Logger, Warnings } from "./warnings.js";
 
 const ISOLATIONS: readonly Isolation[] = ["read committed", "repeatable read", "serializable"];
-const LOGGED_EVENTS_MAX = 10;
-const QUOTED_CHARACTERS_MAX = 80;
-const IMPLICIT_JOIN =
-  "store.transaction() or once() joined a transaction that it found in the async context, so unrelated work " +
-  'in a queue, timer or listener can roll back with it: pass { tx } to join, and set joins: "explicit" on ' +
-  "the store";
+const NESTED_CALL =
+  "store.transaction() or once() was called inside a running transaction: pass { tx } to join that transaction, " +
+  "or { independent: true } if the work is unrelated, as in a timer, a listener or a shared queue";
 
 class TrialEnd extends Error {}
 
@@ -20,11 +17,8 @@ export interface StoreOptions {
   schema?: string;
   /** Receives the warnings of the store and of its inboxes. Default: `console`. */
   logger?: Logger;
-  /**
-   * With "explicit", which is recommended, `transaction` and `once` join only a `tx` that you pass. By default,
-   * they also join a running transaction that they find in the async context.
-   */
-  joins?: "explicit" | "implicit";
+  /** Has no effect: `transaction` and `once` join only a `tx` that you pass. */
+  joins?: "explicit";
 }
 
 export interface JoinOptions<Tx> {
@@ -49,11 +43,10 @@ export class Store<Tx> {
   readonly prefix: string;
   /** @internal */
   readonly warnings: Warnings;
-  readonly #joinsImplicitly: boolean;
 
-  constructor(driver: Driver<Tx>, { schema, logger = console, joins = "implicit" }: StoreOptions = {}) {
-    if (!["explicit", "implicit"].includes(joins)) {
-      throw new TypeError(`invalid joins "${joins}": use "explicit" or "implicit"`);
+  constructor(driver: Driver<Tx>, { schema, logger = console, joins = "explicit" }: StoreOptions = {}) {
+    if (joins !== "explicit") {
+      throw new TypeError(`invalid joins "${String(joins)}": remove the option, and pass { tx } to nested calls`);
     }
     if (schema !== undefined && !/^[a-z_][a-z0-9_]{0,62}$/.test(schema)) {
       throw new TypeError(`invalid schema "${schema}": use up to 63 lower-case letters, digits and _`);
@@ -63,12 +56,11 @@ export class Store<Tx> {
     this.schema = schema;
     this.prefix = schema ? `${schema}.` : "";
     this.warnings = new Warnings(logger);
-    this.#joinsImplicitly = joins === "implicit";
   }
 
   /**
    * Commits if `work` resolves, and rolls back if it throws. `tx` then stops working. Inside a handler or
-   * another transaction, pass the option `tx` or `independent`.
+   * another transaction, you must pass the option `tx` or `independent`.
    */
   async transaction<T>(work: (tx: Tx) => Promise<T>, options: TransactionOptions<Tx> = {}): Promise<T> {
     const checked = async (tx: Tx) => {
@@ -78,17 +70,12 @@ export class Store<Tx> {
         await this.query(tx, "SELECT 1");
       return value;
     };
-    const outer = this.findImplicitJoin(options, work);
-    if (options.isolation && (outer || options.tx !== undefined)) {
+    this.checkJoin(options);
+    if (options.tx === undefined) return this.begin(options.isolation)(checked);
+    if (options.isolation) {
       throw new Error("a nested transaction cannot have an isolation level: set it on the outer transaction");
     }
-    if (options.tx !== undefined) return this.#runNested(options.tx, checked);
-    if (!outer) return this.begin(options.isolation)(checked);
-    return outer.nest(async (tx) => {
-      const value = await checked(tx);
-      for (const id of Scope.current(this.driver)?.events ?? []) outer.root.nestedEvents.push(id);
-      return value;
-    });
+    return this.#runNested(options.tx, checked);
   }
 
   /** Returns the transaction of the handler or the `transaction` call that the calling code runs in. */
@@ -109,26 +96,16 @@ export class Store<Tx> {
       );
     }
     await this.query(tx, sql, values);
-    const scope = Scope.current(this.driver);
-    if (scope?.parent) scope.events.push(id);
     return id;
   }
 
-  /** @internal Returns the scope that a call joins without having asked for it. */
-  findImplicitJoin({ tx, independent }: JoinOptions<Tx>, work: Work<Tx, unknown>): Scope<Tx> | undefined {
+  /**
+   * @internal Refuses a call in a running transaction that does not say whether it joins. The async context cannot
+   * tell: a job in a shared queue inherits the context of the job before it.
+   */
+  checkJoin({ tx, independent }: JoinOptions<Tx>): void {
     if (tx !== undefined && independent) throw new TypeError("pass either tx or independent, but not both");
-    const outer = tx !== undefined || independent ? undefined : Scope.joinable(this.driver);
-    if (!outer) return undefined;
-    if (this.#joinsImplicitly) {
-      this.warnings.once(IMPLICIT_JOIN);
-      return outer;
-    }
-    this.warnings.once(
-      `the function ${JSON.stringify(String(work).slice(0, QUOTED_CHARACTERS_MAX))} got its own transaction ` +
-        "inside another one, so it commits even if the outer one rolls back: pass { tx } to join, or " +
-        "{ independent: true } if that is intended",
-    );
-    return undefined;
+    if (tx === undefined && !independent && Scope.active(this.driver)) throw new Error(NESTED_CALL);
   }
 
   /** @internal Returns a function that opens a new transaction, also inside another one. */
@@ -140,27 +117,7 @@ export class Store<Tx> {
       throw new TypeError("the driver cannot set an isolation level: its transaction() lacks that parameter");
     }
     const begin: Begin<Tx> = (inner) => this.driver.transaction(inner, isolation);
-    return async (work) => {
-      let nestedEvents: readonly string[] = [];
-      try {
-        return await Scope.open(this.driver, begin, (tx) => {
-          nestedEvents = Scope.current(this.driver)?.nestedEvents ?? [];
-          return work(tx);
-        });
-      } catch (error) {
-        if (nestedEvents.length > 0 && !(error instanceof TrialEnd)) this.#reportUndone(nestedEvents);
-        throw error;
-      }
-    };
-  }
-
-  /** A job in a shared queue inherits the context of the job before it, and then nests by accident. */
-  #reportUndone(ids: readonly string[]): void {
-    this.warnings.logger.warn(
-      `the events ${ids.slice(0, LOGGED_EVENTS_MAX).join(", ")} were rolled back with an enclosing ` +
-        "transaction, after their own store.transaction had resolved: if that work is unrelated, as in a " +
-        "shared queue, pass { independent: true }",
-    );
+    return async (work) => Scope.open(this.driver, begin, work);
   }
 
   /** @internal Returns a function that opens a savepoint in `tx`. */

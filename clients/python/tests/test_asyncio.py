@@ -130,10 +130,10 @@ async def test_child_task_cannot_write_through_its_own_scoped_session() -> None:
 
 
 @in_event_loop
-async def test_explicit_joins_refuse_once_after_a_query_unless_it_is_within() -> None:
+async def test_once_is_refused_after_a_query_unless_it_is_within() -> None:
     sale = Sale()
     scoped = async_scoped_session(async_sessionmaker(engine), asyncio.current_task)
-    inbox = Inbox("billing", scoped, schema=SCHEMA, joins="explicit")
+    inbox = Inbox("billing", scoped, schema=SCHEMA)
     await scoped.execute(text("SELECT 1"))
 
     with pytest.raises(RuntimeError, match="within="):

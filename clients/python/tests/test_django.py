@@ -71,9 +71,9 @@ def test_handler_that_marks_its_transaction_for_rollback_fails() -> None:
     assert (inbox.handle(*sale.message).outcome, sale.stored()) == ("failed", NOTHING)
 
 
-def test_explicit_joins_refuse_once_in_an_atomic_block_unless_it_is_within() -> None:
+def test_once_is_refused_in_an_atomic_block_unless_it_is_within() -> None:
     sale = Sale()
-    inbox = Inbox("billing", schema=SCHEMA, joins="explicit")
+    inbox = Inbox("billing", schema=SCHEMA)
 
     with transaction.atomic():
         with pytest.raises(RuntimeError, match="within="):
@@ -93,9 +93,9 @@ def test_once_joins_only_an_atomic_block_of_the_inboxs_alias() -> None:
                 inbox.once("key", lambda: pytest.fail("the work ran"), within=within)
 
 
-def test_explicit_joins_allow_once_in_the_transaction_of_a_test_case() -> None:
+def test_once_is_allowed_in_the_transaction_of_a_test_case() -> None:
     sale = Sale()
-    inbox = Inbox("billing", schema=SCHEMA, joins="explicit")
+    inbox = Inbox("billing", schema=SCHEMA)
 
     class Case(django.test.TestCase):
         def test_task(self) -> None:

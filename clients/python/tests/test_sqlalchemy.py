@@ -273,16 +273,17 @@ def test_once_in_a_request_that_never_commits_is_logged(db: SQLAlchemy, caplog: 
     sale = Sale()
     db.session.execute(text("SELECT 1"))
 
-    assert inbox_for(bill, db.session).once(sale.id, lambda session: session.execute(text(sale.insert)))
+    inbox = inbox_for(bill, db.session)
+    assert inbox.once(sale.id, lambda session: session.execute(text(sale.insert)), within=db.session)
     db.session.remove()
 
     assert sale.stored() == NOTHING
     assert f"lost the work of once('{sale.id}')" in caplog.text
 
 
-def test_explicit_joins_refuse_once_after_a_query_unless_it_is_within(db: SQLAlchemy, caplog: Log) -> None:
+def test_once_is_refused_after_a_query_unless_it_is_within(db: SQLAlchemy, caplog: Log) -> None:
     joined, separate = Sale(), Sale()
-    inbox = Inbox("billing", db.session, schema=SCHEMA, joins="explicit")
+    inbox = Inbox("billing", db.session, schema=SCHEMA)
     db.session.execute(text("SELECT 1"))
 
     with pytest.raises(RuntimeError, match="within="):
@@ -295,21 +296,12 @@ def test_explicit_joins_refuse_once_after_a_query_unless_it_is_within(db: SQLAlc
     assert (joined.stored(), separate.stored(), caplog.messages) == (ONCE, ONCE, [])
 
 
-def test_first_implicit_join_is_reported_with_the_options_name(db: SQLAlchemy, caplog: Log) -> None:
-    inbox = inbox_for(bill, db.session)
+def test_joins_option_can_only_be_explicit() -> None:
+    implicit: Any = "implicit"
 
-    with db.session.begin():
-        assert all(inbox.once(Sale().id, lambda _: None) for _ in range(2))
-
-    (warning,) = caplog.messages
-    assert 'joins="explicit"' in warning
-
-
-def test_invalid_joins_option_is_refused() -> None:
-    misspelled: Any = "explict"
-
+    assert Inbox("billing", engine, schema=SCHEMA, joins="explicit").once(Sale().id, lambda _: None)
     with pytest.raises(ValueError, match="invalid joins"):
-        Inbox("billing", engine, joins=misspelled)
+        Inbox("billing", engine, joins=implicit)
 
 
 def test_once_sees_a_marker_that_is_newer_than_its_transaction() -> None:

@@ -3,7 +3,7 @@ import { pgStore } from "consign-outbox/pg";
 import { Pool } from "pg";
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.warn);
-const inbox = new Inbox("app", pgStore(pool, { schema: "consign", joins: "explicit" }));
+const inbox = new Inbox("app", pgStore(pool, { schema: "consign" }));
 
 inbox.on<{ id: number; amount: number }>("Sold", { key: "sale:{id}:sold" }, async (tx, sale) => {
   await tx.query("INSERT INTO invoice VALUES ($1, $2)", [sale.id, sale.amount]);

@@ -6,7 +6,7 @@ import { z } from "zod";
 
 export const pool = new Pool({ connectionString: process.env.DATABASE_URL });
 pool.on("error", console.warn); // without a listener, losing an idle connection would end the process
-export const store = pgStore(pool, { joins: "explicit" });
+export const store = pgStore(pool);
 
 const positive = z.int().positive();
 export const OrderPaid = z.object({ orderId: positive, userId: positive, amount: positive });

@@ -17,7 +17,7 @@ def pay(order_id: int, user_id: int, amount: int) -> None:
     emit("OrderPaid", {"orderId": order_id, "userId": user_id, "amount": amount}, aggregate_id=order_id)
 
 
-inbox = Inbox("points", joins="explicit")
+inbox = Inbox("points")
 
 
 @inbox.handler("OrderPaid", key="order:{orderId}:paid", fingerprint=["userId", "amount"])

@@ -5,7 +5,7 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
 engine = create_engine(os.environ["DATABASE_URL"])
-inbox = Inbox("app", engine, schema="consign", joins="explicit")
+inbox = Inbox("app", engine, schema="consign")
 
 
 def create_tables() -> None:

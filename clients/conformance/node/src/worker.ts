@@ -29,7 +29,7 @@ function main<Tx>(library: Library<Tx>): Promise<never> {
     if (job.reject) throw new RejectError("rejected on request");
     for (const sql of job.sql ?? []) await library.execute(tx, sql);
   };
-  const store = library.store({ schema: process.env.SCHEMA || undefined, joins: "explicit" });
+  const store = library.store({ schema: process.env.SCHEMA || undefined });
   const inbox = new Inbox(process.env.NAME ?? "", store);
   for (const type of ["Job", "Other"]) inbox.on(type, { optionalTransaction: true }, handle);
   return inbox.main(readOptions());

@@ -4,7 +4,7 @@ from consign_outbox.django import Inbox
 
 from .models import Invoice
 
-inbox = Inbox("bookshop", joins="explicit")
+inbox = Inbox("bookshop")
 
 
 @inbox.handler("OrderSaved", key="order:{id}:saved")

@@ -79,7 +79,7 @@ class Driver(ABC, Generic[Transaction]):
         """Runs a SELECT, and returns its rows as sequences."""
 
     def current(self) -> Transaction | None:
-        """Returns the framework's open transaction, which `once` joins or refuses."""
+        """Returns the framework's open transaction, in which `once` refuses to run without `within`."""
         return None
 
     @contextmanager

@@ -41,9 +41,8 @@ class InboxOptions(TypedDict, total=False):
     """The schema of consign's tables, if it is not the connection's default."""
     isolation: Isolation | None
     """The isolation level of the inbox's own transactions. Default: that of the connection."""
-    joins: Literal["explicit", "implicit"]
-    """With "explicit", which is recommended, `once` refuses to run in the framework's open transaction unless
-    you pass `within`. By default, it joins that transaction."""
+    joins: Literal["explicit"]
+    """Has no effect: `once` joins only the transaction that you pass in `within`."""
     attempts_max: int
     """The number of failures after which `handle` rejects a message. Default: 8."""
     retry_delay: Duration
@@ -91,9 +90,8 @@ class BaseInbox(Generic[Transaction]):
             raise TypeError(f"Inbox() got an unexpected keyword argument {min(unknown)!r}")
         if not 0 < len(name) <= NAME_CHARACTERS_MAX:
             raise ValueError(f"the consumer's name must have 1 to {NAME_CHARACTERS_MAX} characters")
-        self._joins = options.get("joins", "implicit")
-        if self._joins not in ("explicit", "implicit"):
-            raise ValueError(f'invalid joins {self._joins!r}: use "explicit" or "implicit"')
+        if (joins := options.get("joins", "explicit")) != "explicit":
+            raise ValueError(f"invalid joins {joins!r}: remove the option, and pass within= to once()")
         self.name = name
         self._driver = driver
         self._warnings = Warnings()
@@ -321,6 +319,11 @@ class BaseInbox(Generic[Transaction]):
             raise ValueError(f"the key must have 1 to {KEY_CHARACTERS_MAX} characters, without NUL")
         if event_id and not _is_valid_id(event_id):
             raise ValueError(f"event_id must have up to {MESSAGE_ID_BYTES_MAX} bytes, without NUL")
+        if within is None and self._driver.current() is not None:
+            raise RuntimeError(
+                f"consumer {self.name!r}: once() was called in an open transaction, which an earlier query "
+                "may have begun: end that transaction first, or join it with within= and commit afterwards"
+            )
         if places := self._callers.collision(key, work):
             self._warn(
                 f"once() got the same key with two functions, {places}, so only one of them runs: "
@@ -328,24 +331,7 @@ class BaseInbox(Generic[Transaction]):
             )
         fingerprint = fingerprint_of(encode(dict(values))) if values else None
         marker = Marker(self.name, key, event_id, fingerprint)
-        joined = self._find_implicit_join() if within is None else within
-        return self._markers.apply(marker, lambda each: self._run(each, Guard(), work), joined)
-
-    def _find_implicit_join(self) -> Transaction | None:
-        """Returns the transaction that `once` joins without `within`."""
-        current = self._driver.current()
-        if current is None:
-            return None
-        if self._joins == "explicit":
-            raise RuntimeError(
-                f"consumer {self.name!r}: once() was called in an open transaction, which an earlier query "
-                "may have begun: end that transaction first, or join it with within= and commit afterwards"
-            )
-        self._warn(
-            "once() joined an open transaction, so its work is lost unless you commit: "
-            'pass within= to join, and create the inbox with joins="explicit"'
-        )
-        return current
+        return self._markers.apply(marker, lambda each: self._run(each, Guard(), work), within)
 
     def _create_supervisor(self, invocation: Invocation) -> Supervisor:
         return Supervisor(self.name, invocation, find_store(self._driver, self._schema, invocation))

@@ -40,8 +40,8 @@ class Inbox(SyncInbox[Transaction]):
     ) -> bool:
         """Runs `work` and returns true, unless the business key has been applied.
 
-        The work runs in a savepoint of `within`, which you commit, or else in a transaction of its own. The
-        inbox's option `joins` decides about an open transaction that you do not pass.
+        The work runs in a savepoint of `within`, which you commit, or else in a transaction of its own.
+        Without `within`, an open transaction of the framework is an error.
 
         Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
         """

@@ -68,12 +68,12 @@ class Inbox(driver.Inbox[Session]):
     ) -> bool:
         """Runs `work` and returns true, unless the business key has been applied.
 
-        The work runs in a savepoint of `within`, which you commit, or else in a transaction of its own. The
-        inbox's option `joins` decides about an open transaction that you do not pass.
+        The work runs in a savepoint of `within`, which you commit, or else in a transaction of its own.
+        Without `within`, an open transaction of the framework is an error.
 
         Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
         """
-        joined = self._find_implicit_join() if within is None else resolve(within)
+        joined = None if within is None else resolve(within)
         if isinstance(joined, Connection):
             raise unsupported(joined, "Session(connection)")
         has_run = self._once(key, work, values, event_id, joined)

@@ -87,12 +87,12 @@ class Inbox(BaseInbox[Session]):
     ) -> bool:
         """Runs `work` and returns true, unless the business key has been applied.
 
-        The work runs in a savepoint of `within`, which you commit, or else in a transaction of its own. The
-        inbox's option `joins` decides about an open transaction that you do not pass.
+        The work runs in a savepoint of `within`, which you commit, or else in a transaction of its own.
+        Without `within`, an open transaction of the framework is an error.
 
         Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
         """
-        joined = self._find_implicit_join() if within is None else _resolve(within).sync_session
+        joined = None if within is None else _resolve(within).sync_session
         has_run = await util.greenlet_spawn(self._once, key, work, values, event_id, joined)
         if has_run and joined is not None:
             expect_commit(joined, f"the work of once({key!r})")

@@ -4,7 +4,7 @@ import { Pool } from "pg";
 
 export const pool = new Pool({ connectionString: process.env.DATABASE_URL, allowExitOnIdle: true });
 pool.on("error", console.warn); // without a listener, losing an idle connection would end the process
-const store = pgStore(pool, { schema: "consign", joins: "explicit" });
+const store = pgStore(pool, { schema: "consign" });
 
 type Sale = { id: number; amount: number };
 

@@ -15,7 +15,7 @@ import { dialect } from "../../dist/library.js";
 import { fail, newId, schema, test } from "../../dist/tests/fixture.js";
 
 const prisma = await connectPrisma();
-const store = prismaStore(prisma, { dialect, schema, joins: "explicit" });
+const store = prismaStore(prisma, { dialect, schema });
 const inbox = new Inbox("nest", store);
 
 @Module({ providers: [{ provide: "PRISMA", useValue: joiningClient(prisma, store) }], exports: ["PRISMA"] })

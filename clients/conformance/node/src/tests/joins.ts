@@ -4,26 +4,13 @@ import { Inbox } from "consign-outbox";
 import { fail, type Fixture, gate, newId, test } from "./fixture.js";
 
 export function testJoins<Tx>(base: Fixture<Tx>): void {
-  testExplicitJoins(base);
+  testNestedCalls(base);
   for (const joins of ["explicit", undefined] as const) testRequests(base.withStore({ joins }), joins);
-
-  test("the first implicit join is reported with the option's name", async () => {
-    const { store, warnings } = base.withStore();
-    const write = (tx: Tx) => base.write(tx, newId());
-
-    await store.transaction(async () => {
-      await store.transaction(write);
-      await new Inbox("node", store).once(newId(), write);
-    });
-
-    assert.equal(warnings.length, 1);
-    assert.match(warnings.join(), /joins: "explicit"/);
-  });
 
   test("invalid or contradictory join options are refused", async () => {
     const { store } = base;
 
-    assert.throws(() => base.withStore({ joins: "always" as never }), /invalid joins/);
+    assert.throws(() => base.withStore({ joins: "implicit" as never }), /invalid joins/);
     await store.transaction(async (tx) => {
       await assert.rejects(store.transaction(fail, { tx, independent: true }), /either tx or independent/);
       await assert.rejects(store.transaction(fail, { tx, isolation: "serializable" }), /isolation level/);
@@ -31,16 +18,50 @@ export function testJoins<Tx>(base: Fixture<Tx>): void {
   });
 }
 
-function testExplicitJoins<Tx>(base: Fixture<Tx>): void {
-  test("with explicit joins, queued jobs survive the handler that started the queue", async () => {
-    const fixture = base.withStore({ joins: "explicit" });
-    const inbox = new Inbox("node", fixture.store);
+function testNestedCalls<Tx>(fixture: Fixture<Tx>): void {
+  const { store } = fixture;
+  const inbox = new Inbox("node", store);
+  const refusal = /pass \{ tx \}.*independent: true/;
+
+  test("a nested call without an option is refused, and the outer transaction goes on", async () => {
+    const [nested, outer] = [newId(), newId()];
+    const write = (tx: Tx) => fixture.write(tx, nested);
+
+    await store.transaction(async (tx) => {
+      await assert.rejects(store.transaction(write), refusal);
+      await assert.rejects(inbox.once(newId(), write), refusal);
+      await fixture.write(tx, outer);
+    });
+
+    assert.deepEqual(await fixture.counts(nested, outer), [0, 1]);
+  });
+
+  test("a late step of a failed savepoint cannot commit by itself", async () => {
+    const effect = newId();
+    const failed = gate();
+
+    await store.transaction(async (tx) => {
+      let step = failed.opened;
+      const work = () => {
+        step = failed.opened.then(() => store.transaction((own) => fixture.write(own, effect)));
+        return fail();
+      };
+      await assert.rejects(store.transaction(work, { tx }), /failed on request/);
+      failed.open();
+      await assert.rejects(step, refusal);
+    });
+
+    assert.deepEqual(await fixture.counts(effect), [0]);
+  });
+
+  test("independent jobs of a queue survive the handler that started the queue", async () => {
     const sale = newId();
     const sell = (tx: Tx) => fixture.write(tx, sale);
+    const options = { independent: true };
     const thirdSale = gate();
     const drainQueue = async () => {
       for (let job = 1; job <= 10; job++) {
-        await (job % 2 ? fixture.store.transaction(sell) : inbox.once(newId(), sell));
+        await (job % 2 ? store.transaction(sell, options) : inbox.once(newId(), sell, options));
         if (job === 3) thirdSale.open();
       }
     };
@@ -54,31 +75,30 @@ function testExplicitJoins<Tx>(base: Fixture<Tx>): void {
 
     assert.equal(result.outcome, "failed");
     assert.deepEqual(await fixture.counts(sale), [10]);
-    assert.equal(fixture.takeWarnings("pass { tx }").length, 1);
   });
 
-  test("with explicit joins, a listener's failure does not undo the request", async () => {
-    const { store } = base.withStore({ joins: "explicit" });
+  test("an independent listener's failure does not undo the request", async () => {
     const effect = newId();
     const started = gate();
     const written = gate();
+    const listen = () => {
+      started.open();
+      return written.opened.then(fail);
+    };
 
     await store.transaction(async (tx) => {
-      const listener = store.transaction(() => {
-        started.open();
-        return written.opened.then(fail);
-      });
+      const listener = store.transaction(listen, { independent: true });
       await started.opened;
-      await base.write(tx, effect);
+      await fixture.write(tx, effect);
       written.open();
       await assert.rejects(listener, /failed on request/);
     });
 
-    assert.deepEqual(await base.counts(effect), [1]);
+    assert.deepEqual(await fixture.counts(effect), [1]);
   });
 }
 
-function testRequests<Tx>(fixture: Fixture<Tx>, mode = "implicit"): void {
+function testRequests<Tx>(fixture: Fixture<Tx>, mode = "default"): void {
   const { library, store } = fixture;
   const inbox = new Inbox("node", store);
   const write = (effect: string) => (tx: Tx) => fixture.write(tx, effect);

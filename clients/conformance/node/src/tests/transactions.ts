@@ -82,7 +82,7 @@ function testLateSteps<Tx>(fixture: Fixture<Tx>): void {
     await store.transaction(async (tx) => {
       let step = opened;
       const work = () => Promise.all([(step = opened.then(() => fixture.write(tx, effect))), fail()]);
-      await assert.rejects(store.transaction(work), /failed on request/);
+      await assert.rejects(store.transaction(work, { tx }), /failed on request/);
       open();
       await assert.rejects(step, causedBy(/transaction has ended/));
     });
@@ -97,9 +97,9 @@ function testNesting<Tx>(fixture: Fixture<Tx>): void {
   test("store.transaction in a handler rolls back with it, unless it is independent", async () => {
     const [nested, independent] = [newId(), newId()];
     let attempts = 0;
-    const handle = fixture.delivery(async () => {
-      await store.transaction((tx) => fixture.write(tx, nested));
-      await store.transaction((tx) => fixture.write(tx, independent), { independent: true });
+    const handle = fixture.delivery(async (tx) => {
+      await store.transaction((inner) => fixture.write(inner, nested), { tx });
+      await store.transaction((own) => fixture.write(own, independent), { independent: true });
       if (++attempts === 1) await fail();
     });
 
@@ -108,23 +108,9 @@ function testNesting<Tx>(fixture: Fixture<Tx>): void {
     assert.deepEqual(fixture.takeWarnings("did not use"), []);
   });
 
-  test("an event that is undone after its nested transaction has resolved is logged", async () => {
-    let id = "";
-    const emit = () => store.transaction((tx) => store.emit(tx, { type: newId(), payload: 1 }));
-
-    await fixture.delivery(emit)();
-    assert.deepEqual(fixture.takeWarnings("rolled back with"), []);
-    await fixture.delivery(async () => {
-      id = await emit();
-      await fail();
-    })();
-
-    assert.equal(fixture.takeWarnings(`the events ${id} were rolled back`).length, 1);
-  });
-
   test("more handlers than connections can each call store.transaction", async () => {
     const effect = newId();
-    const handler = () => store.transaction((tx) => fixture.write(tx, effect));
+    const handler = (tx: Tx) => store.transaction((inner) => fixture.write(inner, effect), { tx });
 
     await Promise.all(Array.from({ length: 15 }, () => fixture.delivery(handler)()));
 
@@ -133,18 +119,19 @@ function testNesting<Tx>(fixture: Fixture<Tx>): void {
 
   test("concurrent nested transactions succeed or fail separately", async () => {
     const [kept, undone] = [newId(), newId()];
-    const keep = () => store.transaction((tx) => fixture.write(tx, kept));
-    const undo = () => store.transaction((tx) => fixture.write(tx, undone).then(fail));
+    const keep = (tx: Tx) => store.transaction((inner) => fixture.write(inner, kept), { tx });
+    const undo = (tx: Tx) => store.transaction((inner) => fixture.write(inner, undone).then(fail), { tx });
 
-    await store.transaction(() => Promise.allSettled([keep(), undo(), keep()]));
+    await store.transaction((tx) => Promise.allSettled([keep(tx), undo(tx), keep(tx)]));
 
     assert.deepEqual(await fixture.counts(kept, undone), [2, 0]);
   });
 
   test("a nested transaction that is not awaited finishes before the commit", async () => {
     const effect = newId();
+    const write = (tx: Tx) => fixture.write(tx, effect);
 
-    await store.transaction(() => Promise.resolve(void store.transaction((tx) => fixture.write(tx, effect))));
+    await store.transaction((tx) => Promise.resolve(void store.transaction(write, { tx })));
 
     assert.deepEqual(await fixture.counts(effect), [1]);
   });
@@ -152,7 +139,7 @@ function testNesting<Tx>(fixture: Fixture<Tx>): void {
   test("a nested rollback that undoes a concurrent statement fails the transaction", async () => {
     const [started, written] = [gate(), gate()];
     const work = async (tx: Tx) => {
-      const nested = store.transaction(() => (started.open(), written.opened.then(fail)));
+      const nested = store.transaction(() => (started.open(), written.opened.then(fail)), { tx });
       await started.opened;
       await fixture.write(tx, newId());
       written.open();
@@ -163,7 +150,7 @@ function testNesting<Tx>(fixture: Fixture<Tx>): void {
   });
 
   test("a nested transaction cannot change the isolation level", async () => {
-    const work = () => store.transaction(() => Promise.resolve(), { isolation: "serializable" });
+    const work = (tx: Tx) => store.transaction(() => Promise.resolve(), { tx, isolation: "serializable" });
 
     await assert.rejects(store.transaction(work), /isolation level/);
   });
@@ -191,15 +178,15 @@ function testNesting<Tx>(fixture: Fixture<Tx>): void {
     }
   });
 
-  test("once joins the current transaction", async () => {
+  test("once joins the transaction that it gets", async () => {
     const [key, inbox] = [newId(), new Inbox("node", store)];
-    const once = () => inbox.once(key, (tx) => fixture.write(tx, key));
+    const once = (tx: Tx) => inbox.once(key, (inner) => fixture.write(inner, key), { tx });
 
     await assert.rejects(
-      store.transaction(() => once().then(fail)),
+      store.transaction((tx) => once(tx).then(fail)),
       /failed on request/,
     );
-    assert.deepEqual(await store.transaction(() => Promise.all([once(), once()])), [true, false]);
+    assert.deepEqual(await store.transaction((tx) => Promise.all([once(tx), once(tx)])), [true, false]);
     assert.deepEqual(await fixture.counts(key), [1]);
   });
 
@@ -312,7 +299,7 @@ function testControl<Tx>(fixture: Fixture<Tx>): void {
   test("deliver guards the handler in the application's transaction, which stays usable", async () => {
     const [undone, kept] = [newId(), newId()];
     const inbox = new Inbox("node", store).on("Sold", {}, async (tx) => {
-      await store.transaction((nested) => fixture.write(nested, undone));
+      await store.transaction((nested) => fixture.write(nested, undone), { tx });
       await (library.commit?.(tx) ?? library.execute(tx, "COMMIT"));
     });
 

@@ -94,7 +94,7 @@ class Inbox(SyncInbox[BaseDatabaseWrapper]):
     ) -> bool:
         """Runs `work` in an `atomic` block and returns true, unless the business key has been applied.
 
-        Inside your own `atomic` block, pass `within=django.db.connection` to join it.
+        Inside your own `atomic` block or a handler, you must pass `within=django.db.connection`.
 
         Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
         """
