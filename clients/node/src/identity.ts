@@ -130,6 +130,21 @@ function parseExactly(json: string): Tagged {
   return JSON.parse(json.replace(STRING_OR_NUMBER, tag)) as Tagged;
 }
 
+/**
+ * Like `JSON.parse`, but an integer outside the safe range becomes a string, as a bigint does in `encode`. A float
+ * such as 6.02e23 stays a number if that keeps all its digits.
+ */
+export function parseWithoutRounding(json: string): unknown {
+  const parsed: unknown = JSON.parse(json); // the quotes could make invalid JSON valid
+  const quoted = json.replace(STRING_OR_NUMBER, (token) => {
+    if (token.startsWith('"') || Math.abs(Number(token)) <= Number.MAX_SAFE_INTEGER) return token;
+    const digits = plain(token);
+    const isFloat = digits.includes(".") || (/e/i.test(token) && plain(String(Number(token))) === digits);
+    return isFloat ? token : `"${digits}"`;
+  });
+  return quoted === json ? parsed : JSON.parse(quoted);
+}
+
 function find(payload: Tagged, pointer: string): Tagged | undefined {
   let value: Tagged | undefined = payload;
   for (const token of pointer.split("/").slice(1)) {

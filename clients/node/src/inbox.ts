@@ -6,7 +6,7 @@ import { errorKind } from "./errors.js";
 import { PAYLOAD_BYTES_MAX } from "./event.js";
 import { Failures, type RetryOptions } from "./failures.js";
 import { textHeaders } from "./headers.js";
-import { checkKey, fingerprintOf, Identity, type KeyOptions } from "./identity.js";
+import { checkKey, fingerprintOf, Identity, type KeyOptions, parseWithoutRounding } from "./identity.js";
 import { decode, encode } from "./json.js";
 import { MarkerLockedError } from "./lock-wait.js";
 import { type Marker, Markers } from "./markers.js";
@@ -262,7 +262,7 @@ export class Inbox<Tx> {
     const { options, identity, begin, handler } = registration;
     const notJson = "the payload is not valid JSON in UTF-8";
     const json = orReject(notJson, () => decode(received.body));
-    const parsed = orReject(notJson, (): unknown => JSON.parse(json));
+    const parsed = orReject(notJson, () => parseWithoutRounding(json));
     const { key, fingerprint, comparesNothing } = identity.of(id, type, json);
     const parse = () => (options.schema ? options.schema.parse(parsed) : parsed);
     const payload = orReject("the payload is invalid for the handler", parse);

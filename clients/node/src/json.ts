@@ -1,4 +1,5 @@
 // Turns payloads into JSON.
+import { parseWithoutRounding } from "./identity.js";
 
 /** JSON that is already serialized. */
 export class RawJson {
@@ -6,7 +7,7 @@ export class RawJson {
 
   /** Applies only inside another payload. */
   toJSON(): unknown {
-    return JSON.parse(this.text);
+    return parseWithoutRounding(this.text);
   }
 }
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
+import { parseWithoutRounding } from "./identity.js";
 import type { Inbox } from "./inbox.js";
 import { encode } from "./json.js";
 import type { Store } from "./store.js";
@@ -50,8 +51,8 @@ export async function assertEmitted<Tx>(
   const texts = await store.query(tx, "SELECT CONCAT(payload, '') FROM @outbox_event WHERE event_type = ?", [
     type,
   ]);
-  const payloads = texts.map((text): unknown => JSON.parse(text || "null"));
-  const expected: unknown = payload === undefined ? undefined : JSON.parse(encode(payload));
+  const payloads = texts.map((text) => parseWithoutRounding(text || "null"));
+  const expected = payload === undefined ? undefined : parseWithoutRounding(encode(payload));
   const matching = payloads.filter((each) => expected === undefined || isDeepStrictEqual(each, expected));
   assert(
     matching.length === 1,

@@ -38,6 +38,36 @@ export function testInputs<Tx>(fixture: Fixture<Tx>): void {
     ]);
   });
 
+  test("a handler gets an integer outside the safe range as a string", async () => {
+    const cases: [string, unknown][] = [
+      ["1541815603606036481", "1541815603606036481"],
+      ["-9007199254740992", "-9007199254740992"],
+      ["1541815603606036481.0", "1541815603606036481"],
+      ["1.541815603606036481E+18", "1541815603606036481"],
+      ["1e400", "1".padEnd(401, "0")],
+      ["9007199254740991", Number.MAX_SAFE_INTEGER],
+      ["6.02e23", 6.02e23],
+      ["0.1541815603606036481", Number("0.1541815603606036481")],
+      ['"id 1541815603606036481"', "id 1541815603606036481"],
+    ];
+    let seen: unknown;
+    const inbox = new Inbox("node", store).on("Sold", { optionalTransaction: true }, (_, payload) =>
+      Promise.resolve((seen = payload)),
+    );
+
+    for (const [json, userId] of cases) {
+      await inbox.handle({ id: newId(), type: "Sold", body: Buffer.from(`{"userId": ${json}}`) });
+
+      assert.deepEqual(seen, { userId });
+    }
+  });
+
+  test("serialized JSON keeps its large integers, also inside another payload", async () => {
+    const id = "1541815603606036481";
+
+    assert.deepEqual([await stored(rawJson(id)), await stored([rawJson(id)])], [id, [id]]);
+  });
+
   test("a payload that is encoded twice is reported once for its type", async () => {
     for (const payload of ['{"a":1}', Buffer.from("{}")]) {
       const type = newId();
