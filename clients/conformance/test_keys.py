@@ -1,4 +1,4 @@
-"""The warnings about mistakes in keys and fingerprints."""
+"""The errors and warnings for mistakes in keys and fingerprints."""
 
 import pytest
 
@@ -7,29 +7,33 @@ from service import Order, Service
 pytestmark = pytest.mark.servers
 
 
-def warnings_about_two_types(service: Service, **options: object) -> list[str]:
+def assert_two_types_are_applied(service: Service, **options: object) -> None:
     for event_type in ("Sold", "Refunded"):
         service.register(event_type, **options)
     for event_type in ("Sold", "Refunded") * 2:
         assert service.handle(Order(), event_type=event_type) == "ack applied"
-    return service.warnings("Sold", "Refunded")
+    assert service.warnings("Sold", "Refunded") == []
 
 
-def test_one_key_template_for_two_types_is_reported_once(service: Service) -> None:
-    (warning,) = warnings_about_two_types(service, key="sale:{id}")
+@pytest.mark.parametrize("key", ["sale:{id}", "sale:{saleId}"])
+def test_one_key_for_two_types_is_refused(service: Service, key: str) -> None:
+    service.register("Sold", key="sale:{id}")
 
-    assert service.name in warning
+    error = service.ask("register", type="Refunded", key=key, fingerprint=None, bind={})["error"]
+
+    assert all(word in error for word in (service.name, "Sold", "Refunded", "same key"))
+    assert service.handle(Order(saleId=1), event_type="Refunded") == "retry failed"
 
 
 def test_shared_key_can_be_declared(service: Service) -> None:
-    assert warnings_about_two_types(service, key="sale:{id}", shared_key=True) == []
+    assert_two_types_are_applied(service, key="sale:{id}", shared_key=True)
 
 
 def test_key_with_the_events_id_or_type_is_not_shared(service: Service) -> None:
     for key in ("{event_id}", "{event_type}:{id}"):
         service.create()
 
-        assert warnings_about_two_types(service, key=key) == []
+        assert_two_types_are_applied(service, key=key)
 
 
 def warnings_about_a_fingerprint(service: Service, **options: object) -> list[str]:

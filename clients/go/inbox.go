@@ -101,7 +101,8 @@ func NewInbox[Tx any](name string, store *Store[Tx], opts ...InboxOption) *Inbox
 // On registers the handler of one event type. The handler makes its change in the transaction, and must not
 // commit or roll back. A message is rejected if [json.Unmarshal] cannot read it into a Payload.
 //
-// Like [net/http.Handle], On panics if the key is invalid or the type already has a handler.
+// Like [net/http.Handle], On panics if the key is invalid, if the type already has a handler, or if another type
+// has the same key without [SharedKey].
 func On[Tx, Payload any](
 	inbox *Inbox[Tx], eventType string, key Key, fn func(context.Context, Tx, Payload) error, opts ...HandlerOption,
 ) {
@@ -121,10 +122,9 @@ func On[Tx, Payload any](
 	for _, otherType := range slices.Sorted(maps.Keys(inbox.handlers)) {
 		other := inbox.handlers[otherType]
 		if key.collidesWith(other.key) && !added.has(SharedKey) && !other.has(SharedKey) {
-			inbox.warn(context.Background(), "two event types have the same key template, so a message of one type "+
-				"is taken for a duplicate of the other: name the operation in each key, or pass consign.SharedKey",
-				"type", eventType, "other_type", otherType, "key", key.Template)
-			break
+			panic(fmt.Sprintf("consign: consumer %q: %q and %q can have the same key %q, so a message of one type "+
+				"would hide that of the other: name the operation in each key, or pass consign.SharedKey",
+				inbox.name, otherType, eventType, key.Template))
 		}
 	}
 	inbox.handlers[eventType] = added

@@ -55,10 +55,16 @@ func (k Key) validate() error {
 	return nil
 }
 
-// collidesWith reports whether messages of two event types get the same key from the same values.
+// collidesWith reports whether messages of two event types get the same key from equal values, under whatever names.
 func (k Key) collidesWith(other Key) bool {
-	return k.Template == other.Template && k.Template != "" &&
-		!strings.Contains(k.Template, "{event_id}") && !strings.Contains(k.Template, "{event_type}")
+	return !k.namesEvent() && !other.namesEvent() &&
+		keyName.ReplaceAllString(k.Template, "{}") == keyName.ReplaceAllString(other.Template, "{}")
+}
+
+var keyName = regexp.MustCompile(`\{\w+\}`)
+
+func (k Key) namesEvent() bool {
+	return k.Template == "" || strings.Contains(k.Template, "{event_id}") || strings.Contains(k.Template, "{event_type}")
 }
 
 // identity is what a marker stores about a message.

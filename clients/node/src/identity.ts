@@ -50,10 +50,12 @@ export class Identity {
     this.#pointers = new Map(Object.entries(bind));
   }
 
-  /** Returns true if messages of two types would get the same key from the same values. */
+  /** Returns true if messages of two types would get the same key from equal values, under whatever names. */
   collidesWith(other: Identity): boolean {
     const isBuiltIn = (part: string, index: number) => index % 2 === 1 && /^event_(id|type)$/.test(part);
-    return isDeepStrictEqual(this.#parts, other.#parts) && !this.#parts.some(isBuiltIn);
+    if (this.#parts.some(isBuiltIn) || other.#parts.some(isBuiltIn)) return false;
+    const isText = (_: string, index: number) => index % 2 === 0;
+    return isDeepStrictEqual(this.#parts.filter(isText), other.#parts.filter(isText));
   }
 
   /**

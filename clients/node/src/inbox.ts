@@ -135,9 +135,9 @@ export class Inbox<Tx> {
     const begin = options.isolation ? this.store.begin(options.isolation) : this.#begin;
     for (const [otherType, other] of this.#handlers) {
       if (options.sharedKey || other.options.sharedKey || !identity.collidesWith(other.identity)) continue;
-      this.#warn(
-        `"${otherType}" and "${type}" have the same key "${options.key}", so the later event counts as a ` +
-          "duplicate of the earlier one: name the operation in each key, or set sharedKey",
+      throw new Error(
+        `consumer "${this.name}": "${otherType}" and "${type}" can have the same key "${options.key}", so a ` +
+          "message of one type would hide that of the other: name the operation in each key, or set sharedKey",
       );
     }
     this.#handlers.set(type, { options, identity, begin, handler: handler as Handler<Tx, unknown> });

@@ -43,8 +43,12 @@ class Identity:
                 raise ValueError(f"invalid binding {name!r}: write a JSON pointer, such as /order/id")
         self._parts = re.split(r"[{}]", key)  # text and names alternate
         self._fingerprint = fingerprint
-        self.names_event = not _BUILT_IN.isdisjoint(self._parts[1::2])
+        self._names_event = not _BUILT_IN.isdisjoint(self._parts[1::2])
         self._bind = bind
+
+    def collides_with(self, other: "Identity") -> bool:
+        """Returns whether messages of two types get the same key from equal values, under whatever names."""
+        return self._parts[::2] == other._parts[::2] and not (self._names_event or other._names_event)
 
     def of(self, message_id: str | None, event_type: str, body: bytes) -> Identified:
         """Returns the business key and the fingerprint, or raises `Reject`."""

@@ -63,7 +63,6 @@ class UnknownTypeError(LookupError):
 @dataclass(frozen=True)
 class Registration:
     function: Callable[..., Any]
-    key: str
     identity: Identity
     parse: Callable[[bytes], object]
     shared_key: bool
@@ -139,14 +138,14 @@ class BaseInbox(Generic[Transaction]):
             if event_type in self._handlers:
                 raise ValueError(f"consumer {self.name!r} already has a handler for {event_type!r}")
             for other_type, other in self._handlers.items():
-                if other.key == key and not (identity.names_event or shared_key or other.shared_key):
-                    self._warn(
-                        f"{other_type!r} and {event_type!r} have the same key {key!r}, so a message of "
-                        "one type hides that of the other: name the operation in each key, "
-                        "or pass shared_key=True"
+                if identity.collides_with(other.identity) and not (shared_key or other.shared_key):
+                    raise ValueError(
+                        f"consumer {self.name!r}: {other_type!r} and {event_type!r} can have the same key "
+                        f"{key!r}, so a message of one type would hide that of the other: "
+                        "name the operation in each key, or pass shared_key=True"
                     )
             self._handlers[event_type] = Registration(
-                function, key, identity, parse, shared_key, expected_names, outside_transaction
+                function, identity, parse, shared_key, expected_names, outside_transaction
             )
             return function
 

@@ -99,17 +99,20 @@ public final class Inbox {
     }
 
     /** Like {@link #on}, for a handler that needs the message's id, type or headers. */
-    public <T> Inbox onMessage(String eventType, Class<T> payloadType, Key key, MessageHandler<? super T> handler) {
-        if (handlers.putIfAbsent(eventType, new Registration<>(payloadType, key, handler)) != null) {
+    public synchronized <T> Inbox onMessage(String eventType, Class<T> payloadType, Key key,
+            MessageHandler<? super T> handler) {
+        if (handlers.containsKey(eventType)) {
             throw new IllegalStateException("consumer " + name + " already has a handler for " + eventType);
         }
         handlers.forEach((otherType, other) -> {
-            if (!otherType.equals(eventType) && key.collidesWith(other.key())) {
-                warnings.warn("consumer %s: the event types %s and %s have the same key %s, so only one of them is "
-                    + "applied for each value: name the operation in each key, or declare this with Key.shared()",
-                    name, otherType, eventType, key.template);
+            if (key.collidesWith(other.key())) {
+                throw new IllegalStateException(("consumer %s: %s and %s can have the same key %s, so a message of one "
+                    + "type would hide that of the other: name the operation in each key, or call Key.shared()")
+                    .formatted(name, otherType, eventType, key.template));
             }
         });
+
+        handlers.put(eventType, new Registration<>(payloadType, key, handler));
         return this;
     }
 

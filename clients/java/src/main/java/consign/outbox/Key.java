@@ -60,7 +60,7 @@ public final class Key {
         return new Key(template, fingerprint, extended, isShared, isFingerprintOptional);
     }
 
-    /** Declares that another event type reports the same operation under this template, which silences a warning. */
+    /** Declares that another event type reports the same operation under this template. Only one is applied. */
     public Key shared() {
         return new Key(template, fingerprint, pointers, true, isFingerprintOptional);
     }
@@ -72,8 +72,15 @@ public final class Key {
 
     /** Returns whether messages of two event types would get the same business key by mistake. */
     boolean collidesWith(Key other) {
-        return template.equals(other.template) && !isShared && !other.isShared
-            && !template.contains("{event_id}") && !template.contains("{event_type}");
+        return canCollide() && other.canCollide() && withoutNames().equals(other.withoutNames());
+    }
+
+    private boolean canCollide() {
+        return !isShared && !template.contains("{event_id}") && !template.contains("{event_type}");
+    }
+
+    private String withoutNames() {
+        return template.replaceAll("\\{\\w+}", "{}");
     }
 
     /** Returns whether the payload has none of the fingerprint's names by mistake. */
