@@ -95,6 +95,11 @@ def test_spring_service_builds() -> None:
 
 
 @on_servers
+def test_inbox_without_a_name_is_refused_with_the_name_that_keeps_its_markers(spring: SpringService) -> None:
+    assert "set consign.consumer=application " in spring.check("unnamed-inbox")["error"]
+
+
+@on_servers
 def test_configured_store_writes_with_the_applications_mapper(spring: SpringService, event_id: str) -> None:
     assert spring.check("emit", id=event_id, isConstructed=False) == {"value": event_id}
     assert payloads(spring, event_id) == [{"order_id": 1, "shipped_on": "2030-01-02"}]

@@ -72,8 +72,15 @@ public class ConsignAutoConfiguration {
     @ConditionalOnMissingBean
     @ConditionalOnSingleCandidate(Store.class)
     Inbox consignInbox(Store store, Environment environment) {
-        String application = environment.getProperty("spring.application.name", "application");
-        return new Inbox(environment.getProperty("consign.consumer", application), store);
+        String name = environment.getProperty("consign.consumer");
+        if (name == null) {
+            // With a default, two services could share their markers, and a renamed service would lose its own.
+            String application = environment.getProperty("spring.application.name", "application");
+            throw new IllegalStateException("consign's Inbox has no name for its markers: set the property "
+                + "consign.consumer to a name that no other service in this database uses. If this service has applied "
+                + "messages without that property, set consign.consumer=" + application + " to keep their markers");
+        }
+        return new Inbox(name, store);
     }
 
     @Bean

@@ -2,6 +2,7 @@ package shop.checks;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import consign.outbox.ConsignAutoConfiguration;
 import consign.outbox.Inbox;
 import consign.outbox.Key;
 import consign.outbox.SpringStore;
@@ -14,6 +15,8 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ibatis.session.ExecutorType;
 import org.apache.ibatis.session.SqlSessionFactory;
 import org.mybatis.spring.SqlSessionTemplate;
+import org.springframework.beans.BeansException;
+import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.stereotype.Service;
 import org.springframework.transaction.PlatformTransactionManager;
@@ -72,6 +75,20 @@ class Handlers {
             .on("Counted", Long.class, BY_ID, (connection, payload) -> level.set(counter.increment(store)))
             .handle(id, "Counted", BODY);
         return level.get();
+    }
+
+    /** Asks for the inbox in a context that has none of this service's properties. */
+    @PostMapping("/checks/unnamed-inbox")
+    Map<String, Object> unnamedInbox() {
+        try (var context = new AnnotationConfigApplicationContext()) {
+            context.registerBean(SpringStore.class, () -> store);
+            context.register(ConsignAutoConfiguration.class);
+            context.refresh();
+            context.getBean(Inbox.class);
+            return Map.of();
+        } catch (BeansException error) {
+            return Map.of("error", error.getMostSpecificCause().getMessage());
+        }
     }
 
     @PostMapping("/checks/handle-in-transaction")
