@@ -7,11 +7,12 @@ import django
 import django.test
 import pymysql
 import pytest
-from consign_outbox.django import Inbox, emit
+from consign_outbox.django import Inbox, atomic_save, emit
 from django.conf import settings
-from django.db import connection, connections, transaction
+from django.db import connection, connections, models, transaction
+from django.db.models.signals import post_delete, post_save
 
-from sales import IS_MYSQL, NOTHING, ONCE, SCHEMA, URL, Sale
+from sales import IS_MYSQL, NOTHING, ONCE, PREFIX, SCHEMA, URL, Sale, rows
 
 pymysql.install_as_MySQLdb()  # mysqlclient would have to be compiled
 DATABASE = {
@@ -62,6 +63,54 @@ def test_read_or_declared_write_on_another_alias_is_not_reported(caplog: pytest.
 
 def test_inbox_can_use_another_alias() -> None:
     assert deliver_twice("other", "other").stored() == ONCE
+
+
+@atomic_save
+class Effect(models.Model):
+    order_id: Any = models.CharField(max_length=32, primary_key=True)
+
+    class Meta:
+        app_label = "sales"
+        db_table = "effect"
+
+
+class Router:
+    def db_for_write(self, *_: object, **__: object) -> str:
+        return "other"
+
+
+def announce(instance: Effect, **_: object) -> None:
+    emit("Changed", {}, aggregate_id=instance.pk, schema=SCHEMA)
+
+
+post_save.connect(announce, Effect)
+post_delete.connect(announce, Effect)
+
+
+@django.test.override_settings(DATABASE_ROUTERS=[Router()])
+def test_event_commits_with_its_row_in_the_database_of_a_router() -> None:
+    sale = Sale()
+
+    with pytest.raises(KeyError), transaction.atomic():  # as with ATOMIC_REQUESTS
+        Effect(sale.id).save(force_insert=True)
+        raise KeyError
+
+    events = rows(f"SELECT event_type FROM {PREFIX}outbox_event WHERE aggregate_id = '{sale.id}'")
+    assert (sale.stored(), events) == ((1, 0), ["Changed"])
+
+
+@django.test.override_settings(DATABASE_ROUTERS=[Router()])
+def test_emit_needs_using_while_another_database_is_in_an_atomic_block() -> None:
+    sale = Sale()
+    execute("other", sale.insert)
+
+    with transaction.atomic():
+        with pytest.raises(transaction.TransactionManagementError, match=r"'other'.*using="):
+            Effect(sale.id).delete()
+        with transaction.atomic("other"):
+            emit("Chosen", {}, using="default", schema=SCHEMA)
+
+    assert sale.stored() == (1, 0)
 
 
 def test_handler_that_marks_its_transaction_for_rollback_fails() -> None:

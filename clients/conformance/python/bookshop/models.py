@@ -22,8 +22,8 @@ atomic_save(Order)  # the row and its event commit together
 
 
 @receiver(post_save, sender=Order)
-def announce_order(instance: Order, **_: Any) -> None:
-    emit("OrderSaved", {"id": instance.pk})
+def announce_order(instance: Order, using: str, **_: Any) -> None:
+    emit("OrderSaved", {"id": instance.pk}, using=using)
 
 
 @receiver(post_save, sender=Review)

@@ -7,6 +7,7 @@ management command `consign`.
 import functools
 import weakref
 from collections.abc import Callable, Mapping
+from contextvars import ContextVar
 from typing import Any, TypeVar, Unpack
 
 from django.db import DEFAULT_DB_ALIAS, connections, router
@@ -37,12 +38,19 @@ _NEEDS_ATOMIC = (
 _warnings = Warnings()
 # The management command chooses its inbox from these.
 _inboxes: "weakref.WeakSet[Inbox]" = weakref.WeakSet()
+# The database of the row that `atomic_save` is saving.
+_saving_in: ContextVar[str | None] = ContextVar("consign_outbox.saving_in", default=None)
 
 
 def emit(
-    event_type: str, payload: object, *, using: str = DEFAULT_DB_ALIAS, **options: Unpack[EventOptions]
+    event_type: str, payload: object, *, using: str | None = None, **options: Unpack[EventOptions]
 ) -> str:
-    """Writes an event with a JSON payload in the current `atomic` block, and returns the event's id."""
+    """Writes an event with a JSON payload in the current `atomic` block, and returns the event's id.
+
+    `using` is the database of the business change. Default: that of the row that `atomic_save` is saving, or
+    else "default", unless another database is in an `atomic` block.
+    """
+    using = using or _saving_in.get() or _default_database()
     connection = connections[using]
     if not connection.in_atomic_block:
         raise TransactionManagementError(_NEEDS_ATOMIC)
@@ -66,7 +74,11 @@ def atomic_save(model: ModelClass) -> ModelClass:
     def save_atomically(self: Model, *arguments: Any, **options: Any) -> None:
         using = options.get("using") or router.db_for_write(type(self), instance=self)
         with atomic(using):
-            save_base(self, *arguments, **options)
+            token = _saving_in.set(using)
+            try:
+                save_base(self, *arguments, **options)
+            finally:
+                _saving_in.reset(token)
 
     model.save_base = save_atomically  # type: ignore[method-assign]
     return model
@@ -129,6 +141,17 @@ class Inbox(SyncInbox[BaseDatabaseWrapper]):
         self, function: Callable[..., Any], transaction: BaseDatabaseWrapper, *arguments: object
     ) -> object:
         return function(*arguments)
+
+
+def _default_database() -> str:
+    """Refuses to guess, because an event in one database does not commit with a row in another."""
+    for other in connections.all(initialized_only=True):
+        if other.alias != DEFAULT_DB_ALIAS and other.in_atomic_block and not _is_in_test_case_block(other):
+            raise TransactionManagementError(
+                f"emit() cannot tell which database has the business change, because {other.alias!r} is in "
+                "an atomic block: pass using= with that change's database, as a signal's receiver gets it"
+            )
+    return DEFAULT_DB_ALIAS
 
 
 def _is_in_test_case_block(connection: BaseDatabaseWrapper) -> bool:
