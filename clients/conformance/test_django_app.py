@@ -127,9 +127,23 @@ def test_makemigrations_finds_no_change_and_reversing_drops_nothing(project: Pro
     assert "Unapplying consign_outbox.0001" in project.manage("migrate", "consign_outbox", "zero")
     assert read_layout(project.database) == layout
     project.manage("flush", "--noinput")
-    project.manage("migrate")
+    project.manage("migrate", CONSIGN_SCHEMA="consign")
 
     assert project.database.rows("SELECT event_type FROM consign.outbox_event") == [("OrderSaved",)]
+
+
+@pytest.mark.parametrize(
+    ("project", "setting"),
+    [("postgres", {"CONSIGN_SCHEMA": "public"}), ("mysql", {"CONSIGN_ADOPT_OUTBOX": True})],
+    indirect=["project"],
+)
+def test_first_migrate_refuses_an_existing_outbox(project: Project, setting: dict[str, Any]) -> None:
+    project.migrate_with_binary("public")
+
+    assert f"set {next(iter(setting))} = " in project.manage("migrate", code=1)
+
+    project.manage("migrate", **setting)
+    project.manage("migrate")  # as in a project that has adopted the outbox without a setting
 
 
 @pytest.mark.parametrize("schema", ["public", "consign"])
@@ -142,7 +156,7 @@ def test_existing_tables_are_adopted_where_they_are(project: Project, schema: st
 
     # A producer's open transaction would block any statement that changes the table.
     with project.database.holding(f"LOCK TABLE {schema}.outbox_event IN ROW EXCLUSIVE MODE"):
-        project.manage("migrate")
+        project.manage("migrate", CONSIGN_SCHEMA=schema)
     project.manage("shell", "--command", SAVE_ORDER)
     project.manage(*UNTIL_IDLE)
 

@@ -50,6 +50,27 @@ def find_schema(connection: BaseDatabaseWrapper) -> str | None:
     return _found_schemas[database]
 
 
+def refuse_foreign_outbox(connection: BaseDatabaseWrapper) -> None:
+    """An outbox that exists before the app's first migration may belong to another service."""
+    if connection.vendor == "postgresql":
+        if _configured_schema() or not (schema := next(iter(_find_outboxes(connection)), None)):
+            return
+        remedy = f'set CONSIGN_SCHEMA = "{schema}". Otherwise set CONSIGN_SCHEMA to the name of a new schema'
+    elif connection.vendor == "mysql":
+        if getattr(settings, "CONSIGN_ADOPT_OUTBOX", False):
+            return
+        if "outbox_event" not in _list_tables(connection, None):
+            return
+        remedy = "set CONSIGN_ADOPT_OUTBOX = True. Otherwise give this project a database of its own"
+    else:
+        return
+
+    raise ImproperlyConfigured(
+        f"the database {connection.alias!r} already has a table outbox_event, whose events may go to another "
+        f"service. If that table belongs to this project, {remedy}"
+    )
+
+
 def create_tables(connection: BaseDatabaseWrapper) -> None:
     """Creates the missing tables. An existing table is neither changed nor locked."""
     if connection.vendor not in _VENDORS:
