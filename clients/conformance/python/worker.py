@@ -6,6 +6,7 @@ import os
 import sys
 import time
 from collections.abc import Callable
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,7 @@ OPTIONS = {
 }
 
 Job = dict[str, Any]
+has_handled = ContextVar("has_handled", default=False)
 
 
 def begin(job: Job) -> list[str]:
@@ -38,6 +40,9 @@ def announce(job: Job) -> None:
 
 
 def decide(job: Job) -> list[str]:
+    if has_handled.get():
+        raise Reject("the handler has inherited a context variable")
+    has_handled.set(True)
     if job.get("exit"):
         sys.exit(3)
     if job.get("reject"):

@@ -3,6 +3,7 @@
 import asyncio
 import json
 from collections.abc import Callable, Coroutine
+from contextvars import ContextVar
 from functools import wraps
 from typing import Any
 
@@ -143,3 +144,20 @@ async def test_once_is_refused_after_a_query_unless_it_is_within() -> None:
     await scoped.remove()
 
     assert sale.stored() == ONCE
+
+
+@in_event_loop
+async def test_handler_has_the_context_variables_of_its_caller_and_not_of_earlier_handlers() -> None:
+    user = ContextVar[str]("user")
+    seen = []
+
+    async def handler(session: AsyncSession, sale: dict[str, str]) -> None:
+        seen.append(user.get())
+        user.set(sale["id"])
+        await bill(session, sale)
+
+    user.set("caller")
+    for _ in range(2):
+        assert (await inbox_for(handler).handle(*Sale().message)).outcome == "applied"
+
+    assert seen == ["caller", "caller"]

@@ -11,6 +11,7 @@ from consign_outbox.django import Inbox, atomic_save, emit
 from django.conf import settings
 from django.db import connection, connections, models, transaction
 from django.db.models.signals import post_delete, post_save
+from django.utils import timezone, translation
 
 from sales import IS_MYSQL, NOTHING, ONCE, PREFIX, SCHEMA, URL, Sale, rows
 
@@ -111,6 +112,20 @@ def test_emit_needs_using_while_another_database_is_in_an_atomic_block() -> None
             emit("Chosen", {}, using="default", schema=SCHEMA)
 
     assert sale.stored() == (1, 0)
+
+
+def test_handler_starts_without_the_language_and_time_zone_of_an_earlier_one() -> None:
+    inbox = Inbox("billing", schema=SCHEMA)
+    seen = []
+
+    @inbox.handler("Sold", key="{id}", outside_transaction=True)
+    def handler(_: object) -> None:
+        seen.append((translation.get_language(), timezone.get_current_timezone_name()))
+        translation.activate("de")
+        timezone.activate("Asia/Tokyo")
+
+    assert [inbox.handle(*Sale().message).outcome for _ in range(2)] == ["applied"] * 2
+    assert seen == [(settings.LANGUAGE_CODE, settings.TIME_ZONE)] * 2
 
 
 def test_handler_that_marks_its_transaction_for_rollback_fails() -> None:

@@ -7,6 +7,7 @@ import json
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from contextvars import copy_context
 from dataclasses import dataclass
 from typing import Any, Generic, Literal, NoReturn, TypedDict, TypeVar, Unpack
 
@@ -357,6 +358,10 @@ class SyncInbox(BaseInbox[Transaction]):
         with exiting_on_error():
             self._invoke(parse_command_line(arguments, options))
         sys.exit(0)
+
+    def _handle(self, *arguments: Any, **options: Any) -> Result:
+        """The thread's next message must not inherit the context variables that this one sets."""
+        return copy_context().run(super()._handle, *arguments, **options)
 
     def _invoke(self, invocation: Invocation) -> None:
         supervisor = self._create_supervisor(invocation)

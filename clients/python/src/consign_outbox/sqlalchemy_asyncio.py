@@ -4,9 +4,11 @@ import asyncio
 import functools
 import inspect
 import sys
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+import types
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, NoReturn, Unpack
+from contextvars import copy_context
+from typing import Any, NoReturn, Unpack, cast
 
 from sqlalchemy import util
 from sqlalchemy.ext.asyncio import (
@@ -74,7 +76,8 @@ class Inbox(BaseInbox[Session]):
         self, message_id: Label, event_type: Label, body: bytes, headers: Headers = None
     ) -> Result:
         """Applies a message from your own broker loop. `Result.action` says what to do with the message."""
-        return await util.greenlet_spawn(self._handle, message_id, event_type, body, headers, pushed=False)
+        handling = util.greenlet_spawn(self._handle, message_id, event_type, body, headers, pushed=False)
+        return await _in_own_context(handling)
 
     async def once(
         self,
@@ -181,6 +184,28 @@ class _AsyncDriver(SessionDriver):
         if isinstance(self._async_sessions, async_scoped_session) and self._async_sessions().in_transaction():
             return _resolve(self._async_sessions).sync_session
         return None
+
+
+@types.coroutine
+def _in_own_context(coroutine: Coroutine[Any, Any, Result]) -> Generator[Any, Any, Result]:
+    """Keeps the context variables that a handler sets from the loop's next message.
+
+    A new task would do that too, but would also get another session from an `async_scoped_session`.
+    """
+    context = copy_context()
+    resume: Callable[[Any], Any] = coroutine.send
+    value = None
+    while True:
+        try:
+            awaited = context.run(resume, value)
+        except StopIteration as end:
+            return cast(Result, end.value)
+        try:
+            value = yield awaited
+            resume = coroutine.send
+        except BaseException as error:  # such as a cancellation
+            value = error
+            resume = coroutine.throw
 
 
 def _registered(sessions: async_scoped_session[AsyncSession]) -> Session | None:
