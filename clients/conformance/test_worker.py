@@ -502,8 +502,9 @@ def test_move_to_the_printed_config_and_back_repeats_nothing(site: Site) -> None
 def test_sys_exit_in_a_handler_is_logged_and_ends_no_other_handler(site: Site) -> None:
     worker, job = start_with_running_handler(site)
 
-    site.emit("Other", exit=True)
+    exiting = site.emit("Other", exit=True)
     site.until("the log of the exit", lambda: "SystemExit: 3" in worker.output)
+    site.until("the stored cause", lambda: "(SystemExit)" in str(site.events("last_error")[exiting]))
     site.release()
 
     site.until("the effect of the running handler", site.effects, [job])

@@ -31,6 +31,7 @@ from ._message import Headers, Label
 from ._result import Result
 from ._sessions import SessionDriver, expect_commit
 from ._worker.options import Invocation, WorkerError, WorkerOptions, exiting_on_error, parse_command_line
+from ._worker.server import report_interruption
 
 __all__ = ["Inbox", "emit"]
 
@@ -153,7 +154,7 @@ class Inbox(BaseInbox[Session]):
         try:
             return await util.greenlet_spawn(self._handle, *message)
         except SystemExit as error:  # it would stop the event loop, and every other handler with it
-            raise RuntimeError("the handler called sys.exit()") from error
+            return report_interruption(message[0], error)
         finally:
             if isinstance(self._sessions, async_scoped_session):
                 await self._sessions.remove()

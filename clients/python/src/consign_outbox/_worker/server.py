@@ -17,7 +17,7 @@ from http import HTTPStatus
 from .._event import PAYLOAD_BYTES_MAX
 from .._http import Endpoint, Handle, Reply
 from .._log import log
-from .._result import Result
+from .._result import Outcome, Result
 from .handlers import RunningHandlers, StuckError
 
 HEAD_BYTES_MAX = 32 * 1024
@@ -114,7 +114,10 @@ class Server:
             with self._lock:
                 self._unverified.pop(connection, None)
             with self._handlers.admit(event_type):
-                return self._handle(message_id, event_type, body, headers)
+                try:
+                    return self._handle(message_id, event_type, body, headers)
+                except BaseException as error:  # such as SystemExit, which the inbox lets through
+                    return report_interruption(message_id, error)
 
         try:
             with self._thread_scope(), suppress(ConnectionError, EOFError):
@@ -127,7 +130,7 @@ class Server:
                     except StuckError as error:
                         reply = Reply(HTTPStatus.SERVICE_UNAVAILABLE, str(error).encode(), _STUCK_SECONDS)
                     connection.sendall(_encode(reply))
-        except (Exception, SystemExit):  # a thread would end silently after a handler's sys.exit()
+        except Exception:
             log.exception("the worker closed a connection after an error, so consign will repeat its push")
         finally:
             self._forget(connection)
@@ -174,6 +177,11 @@ class _Reader:
         if not received:
             raise EOFError
         self._buffer += received
+
+
+def report_interruption(message_id: str, error: BaseException) -> Result:
+    log.error("the handler of message %.80r was interrupted", message_id, exc_info=error)
+    return Result(Outcome.FAILED, f"the attempt failed ({type(error).__name__})")
 
 
 def _encode(reply: Reply) -> bytes:
