@@ -6,7 +6,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { databaseCode } from "./errors.js";
 import { LIMITED_MYSQL_SELECT, limitedPostgresInsert, limitMysqlWait, throwIfLocked } from "./lock-wait.js";
 import { ConflictError, PartlyAppliedError } from "./result.js";
-import type { Begin, Work } from "./scope.js";
+import { type Begin, Scope, type Work } from "./scope.js";
 import type { Store } from "./store.js";
 import type { Warnings } from "./warnings.js";
 
@@ -83,6 +83,8 @@ export class Markers<Tx> {
       const hasRun = await begin(async (tx) => {
         const isNew = await (limitsSession ? limitMysqlWait(driver, tx, () => insertOrRead(tx)) : insertOrRead(tx));
         if (!isNew) return false;
+        const scope = Scope.current(driver);
+        if (scope) scope.marker = describe(marker);
         await work(tx);
         await this.#finalize(tx, marker, first);
         return true;
@@ -168,4 +170,8 @@ export class Markers<Tx> {
   async #read(tx: Tx, { name, key }: Marker, lock = ""): Promise<string | null | undefined> {
     return (await this.store.query(tx, SELECT + lock, [name, key]))[0];
   }
+}
+
+function describe({ name, key, id }: Marker): string {
+  return `key ${JSON.stringify(key)} of consumer "${name}"${id ? ` (message ${JSON.stringify(id)})` : ""}`;
 }

@@ -29,6 +29,8 @@ export class Scope<Tx> implements Guard {
   tx: Tx;
   /** The number of statements that the guard has seen. Only the root counts them. */
   statements = 0;
+  /** Names the marker that commits with this scope, for the error of a step that comes too late. */
+  marker: string | undefined;
   readonly root: Scope<Tx>;
   #isOpen = true;
   #hasThrown = false;
@@ -269,7 +271,8 @@ export class Scope<Tx> implements Guard {
 
   #requireOpen(): void {
     this.#requireIntact();
-    if (!this.#isOpen) throw new Error(ENDED);
+    if (this.#isOpen) return;
+    throw new Error(this.marker ? `${ENDED}. The ${this.marker} counts as applied without this step` : ENDED);
   }
 
   #requireIntact(): void {

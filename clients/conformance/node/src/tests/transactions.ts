@@ -53,6 +53,22 @@ function testLateSteps<Tx>(fixture: Fixture<Tx>): void {
     fixture.takeWarnings("did not use");
   });
 
+  test("a step that comes after the commit names the message that lacks it", async () => {
+    const [id, key] = [newId(), newId()];
+    const { opened, open } = gate();
+    let step = opened;
+    const inbox = new Inbox("node", store).on("Sold", { key: "sale:{key}", optionalTransaction: true }, (tx) => {
+      step = opened.then(() => fixture.write(tx, newId()));
+      return Promise.resolve();
+    });
+
+    await inbox.handle({ id, type: "Sold", body: Buffer.from(JSON.stringify({ key })) });
+    open();
+
+    // TypeORM's own refusal comes first.
+    await assert.rejects(step, causedBy(new RegExp(`"sale:${key}".*"${id}".*counts as applied|already released`)));
+  });
+
   test("an event cannot be written after its transaction has ended, even during the next one", async () => {
     const type = newId();
     const ended = await store.transaction((tx) => Promise.resolve([tx] as const));
