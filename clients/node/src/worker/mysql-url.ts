@@ -12,7 +12,7 @@ export interface MysqlSettings {
   password?: string;
   database?: string;
   socketPath?: string;
-  ssl: false | { rejectUnauthorized?: boolean; verifyIdentity?: boolean };
+  ssl: false | { rejectUnauthorized?: boolean; verifyIdentity?: boolean; minVersion?: string };
 }
 
 interface Pool {
@@ -40,7 +40,9 @@ export function mysqlUrl(settings: MysqlSettings): string {
 }
 
 function tlsParameters(ssl: Exclude<MysqlSettings["ssl"], false>): Record<string, string | undefined> {
-  requireKnownTls(ssl, ["rejectUnauthorized", "verifyIdentity"]);
+  // consign supports no version below 1.2.
+  const isVersionMet = ["TLSv1", "TLSv1.1", "TLSv1.2"].includes(ssl.minVersion ?? "");
+  requireKnownTls(ssl, ["rejectUnauthorized", "verifyIdentity", ...(isVersionMet ? ["minVersion"] : [])]);
   if (ssl.rejectUnauthorized === false) return { "ssl-mode": "required" };
   return {
     "ssl-mode": ssl.verifyIdentity ? "verify_identity" : "verify_ca",

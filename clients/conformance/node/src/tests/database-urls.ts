@@ -107,6 +107,7 @@ export function testMysqlUrls(): void {
       [{ ssl: {} }, `${base}?ssl-mode=verify_ca`],
       [{ ssl: { verifyIdentity: true } }, `${base}?ssl-mode=verify_identity`],
       [{ ssl: { rejectUnauthorized: false } }, `${base}?ssl-mode=required`],
+      [{ ssl: { verifyIdentity: true, minVersion: "TLSv1.2" } }, `${base}?ssl-mode=verify_identity`],
     ];
 
     for (const [config, expected] of cases)
@@ -134,6 +135,7 @@ export function testMysqlUrls(): void {
 
   test("a worker asks for the URL if a setting of mysql2 does not fit into one", async () => {
     await assertAsksForUrl(await storeOf({ ssl: { ca: "certificate" } }), /"ca"/);
+    await assertAsksForUrl(await storeOf({ ssl: { minVersion: "TLSv1.3" } }), /"minVersion"/);
     await assertAsksForUrl(await storeOf({ authPlugins: {} }), /"authPlugins"/);
   });
 }
