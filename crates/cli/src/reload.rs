@@ -125,7 +125,7 @@ fn with_new_secrets(arguments: &ConfigArguments, running: &Written) -> Option<Co
     };
     tracing::warn!(
         reason,
-        "a secret file of an HTTP destination has changed, but the old secret stays in use"
+        "a secret file of an HTTP destination has changed or is gone, but the old secret stays in use"
     );
     None
 }
