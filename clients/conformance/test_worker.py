@@ -21,6 +21,7 @@ from standardwebhooks.webhooks import Webhook
 
 import variants_node
 import variants_python
+from projects import plain_url
 from servers import DEADLINE_SECONDS, Database, reserved_port
 from service import running
 from workers import Program, Site, Worker, command_line, is_running
@@ -257,6 +258,39 @@ def test_schema_gives_a_second_inbox_its_own_outbox(empty_site: Site) -> None:
 
     assert site.events() == {}
     assert site.database.rows("SELECT event_id, status FROM public.outbox_event") == [(other, "NEW")]
+
+
+@everywhere
+def test_pool_on_another_database_than_consign_is_refused(site: Site, tmp_path: Path) -> None:
+    job = site.emit()
+    url = plain_url(site.database.url)
+    database = Database("mysql" if site.database.is_mysql else "postgres", f"worker_{uuid4().hex[:12]}")
+    (tmp_path / "other").mkdir()
+
+    try:
+        with closing(Site(site.program, database, tmp_path / "other")) as other:
+            without_tables = other.run_until_idle(code=2, variables={"CONSIGN__STORE__URL": url})
+            other.create_tables()
+            with_tables = other.run_until_idle(code=2, database_url=url)
+
+            assert all("different databases" in each.output for each in (without_tables, with_tables))
+            assert (site.events(), other.effects()) == ({job: "NEW"}, [])
+    finally:
+        database.drop()
+
+    site.name = "billing"  # the refused worker has not reserved the outbox
+    site.run_until_idle(database_url=url)
+    assert site.effects() == [job]
+
+
+@pytest.mark.only_worker(database="postgres")
+def test_url_that_consign_cannot_use_names_the_workers_option(site: Site) -> None:
+    url = plain_url(site.database.url.update_query_dict({"options": "--no_such_setting=1"}))
+
+    worker = site.start("--until-idle", "--timeout", "5s", database_url=url)
+
+    assert worker.wait() != 0
+    assert "no_such_setting" in worker.output and "database_url (Node: databaseUrl)" in worker.output
 
 
 def test_outbox_of_a_brokers_relay_is_refused(site: Site) -> None:

@@ -126,6 +126,11 @@ export class Inbox<Tx> {
     return this.#warnings.logger;
   }
 
+  /** @internal The hook may select a tenant's database, which need not be that of the outbox. */
+  get hasOneDatabase(): boolean {
+    return !this.#around;
+  }
+
   /** Registers the handler of one event type. */
   on<Payload = unknown>(type: string, options: HandlerOptions<Payload>, handler: Handler<Tx, Payload>): this {
     if (this.#handlers.has(type)) {

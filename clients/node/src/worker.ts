@@ -2,6 +2,7 @@
 //
 // The child has its own session, so a terminal's Ctrl-C reaches only the worker. The child's standard input is a
 // pipe. Any input starts the child's drain. If the worker is killed, the pipe ends, and the child exits at once.
+import { randomBytes } from "node:crypto";
 import type { Inbox } from "./inbox.js";
 import { Scope } from "./scope.js";
 import type { Logger } from "./warnings.js";
@@ -13,6 +14,7 @@ import {
   wholeSeconds,
   type WorkerOptions,
 } from "./worker/options.js";
+import { requireProbe } from "./worker/probe.js";
 import type { PushServer } from "./worker/server.js";
 import { Setup } from "./worker/setup.js";
 import { StopSignals } from "./worker/signals.js";
@@ -38,6 +40,11 @@ export async function runWorker<Tx>(
   const signals = new StopSignals();
   try {
     if (options.createTables) await supervise(setup, ["migrate"], signals);
+    if (!signals.received && inbox.hasOneDatabase) {
+      const value = randomBytes(16).toString("hex");
+      await supervise(setup, [...runArguments(options), `--probe=${value}`], signals);
+      if (!signals.received) await Promise.race([requireProbe(inbox.store, value), signals.first]);
+    }
     if (!signals.received) await supervise(setup, runArguments(options), signals);
     if (!signals.received && !options.untilIdle) {
       throw new WorkerError(

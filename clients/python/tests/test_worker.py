@@ -4,13 +4,14 @@ import asyncio
 import json
 import sys
 import tomllib
+from contextlib import nullcontext
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 import pytest
-from consign_outbox import WorkerError, sqlalchemy_asyncio
-from consign_outbox.sqlalchemy import Inbox
+from consign_outbox import WorkerError, sqlalchemy, sqlalchemy_asyncio
 from sqlalchemy import create_engine, text
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import scoped_session, sessionmaker
@@ -29,6 +30,9 @@ if "--until-idle" not in sys.argv:
     sys.stdin.readline()
     open(__file__ + ".drained", "w").close()
 """
+# The stub stores nothing. With a hook, the worker does not compare its database with that of consign.
+Inbox = partial(sqlalchemy.Inbox, around=nullcontext)
+AsyncInbox = partial(sqlalchemy_asyncio.Inbox, around=nullcontext)
 on_postgres = pytest.mark.skipif(IS_MYSQL, reason="concerns PostgreSQL")
 on_mysql = pytest.mark.skipif(not IS_MYSQL, reason="concerns MySQL")
 ASYNC_URL = URL.set(drivername="mysql+aiomysql" if IS_MYSQL else "postgresql+asyncpg")
@@ -113,7 +117,7 @@ def test_asyncpgs_tls_mode_is_kept_and_its_own_connections_are_refused(stub: Pat
     async def run(**arguments: Any) -> None:
         engine = create_async_engine(ASYNC_URL, connect_args=arguments)
         try:
-            await sqlalchemy_asyncio.Inbox("billing", engine).run_worker(binary=stub, until_idle=True)
+            await AsyncInbox("billing", engine).run_worker(binary=stub, until_idle=True)
         finally:
             await engine.dispose()
 
@@ -176,7 +180,7 @@ def test_invalid_option_is_refused_by_name(option: dict[str, Any]) -> None:
 def test_cancelled_task_lets_consign_drain(stub: Path) -> None:
     async def cancel() -> None:
         engine = create_async_engine(ASYNC_URL)
-        task = asyncio.create_task(sqlalchemy_asyncio.Inbox("billing", engine).run_worker(binary=stub))
+        task = asyncio.create_task(AsyncInbox("billing", engine).run_worker(binary=stub))
         while not stub.with_suffix(".json").exists() and not task.done():
             await asyncio.sleep(0.02)
 

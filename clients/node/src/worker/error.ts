@@ -1,4 +1,5 @@
 import { constants } from "node:os";
+import { errorKind } from "../errors.js";
 
 /** The exit code for a failure, as in consign. */
 export const FAILED = 1;
@@ -20,6 +21,11 @@ export class WorkerError extends Error {
 
 /** consign has failed, and has printed the reason itself. */
 export class ReportedError extends WorkerError {}
+
+export function cannotUseDatabase(cause: unknown): WorkerError {
+  const reason = (cause instanceof Error && cause.message) || errorKind(cause);
+  return new WorkerError(`cannot use the inbox's database: ${reason}`);
+}
 
 /** Throws unless consign has succeeded. `end` is its exit code, or the signal that ended it. */
 export function checkExit([command]: readonly string[], end: number | NodeJS.Signals): void {

@@ -1,8 +1,7 @@
 // Finds where the store's connections look for consign's tables. The pool's settings may not show that, because a
 // hook can change each new connection.
-import { errorKind } from "../errors.js";
 import type { Store } from "../store.js";
-import { WorkerError } from "./error.js";
+import { cannotUseDatabase } from "./error.js";
 import type { WorkerOptions } from "./options.js";
 
 const POSTGRES_SETTINGS = "SELECT array_to_string(current_schemas(false), ', ') AS search_path";
@@ -37,7 +36,6 @@ async function ask<Tx>({ driver }: Store<Tx>, sql: string): Promise<(string | un
     const [row = {}] = await driver.transaction((tx) => driver.query(tx, sql, []));
     return Object.values(row).map((cell) => (cell as string | Buffer | null)?.toString() || undefined);
   } catch (cause) {
-    const reason = (cause instanceof Error && cause.message) || errorKind(cause);
-    throw new WorkerError(`cannot use the inbox's database: ${reason}`);
+    throw cannotUseDatabase(cause);
   }
 }

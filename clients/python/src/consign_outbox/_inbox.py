@@ -24,6 +24,7 @@ from ._markers import Isolation, Marker, Markers, partly_applied
 from ._message import Headers, Label, Message, decode_message, handling
 from ._result import Conflict, Outcome, PartlyApplied, Reject, Result, RetryLater
 from ._worker.options import Invocation, WorkerOptions, exiting_on_error, parse_command_line
+from ._worker.probe import finds_probe
 from ._worker.store import find_store
 from ._worker.supervisor import Supervisor
 
@@ -105,6 +106,8 @@ class BaseInbox(Generic[Transaction]):
         )
         self._skips_unknown_types = options.get("skip_unknown_types", False)
         self._around = options.get("around", lambda _: nullcontext())
+        # The hook may select a tenant's database, which need not be that of the outbox.
+        self._has_one_database = "around" not in options
         self._handlers: dict[str, Registration] = {}
 
     def handler(
@@ -371,8 +374,12 @@ class SyncInbox(BaseInbox[Transaction]):
             with push_scope():
                 return self._handle(message_id, event_type, body, headers)
 
+        def finds(value: str) -> bool:
+            with push_scope():
+                return finds_probe(self._driver, self._schema, value)
+
         with supervisor.catching_signals():
-            supervisor.run(handle, self._driver._thread_scope)
+            supervisor.run(handle, finds if self._has_one_database else None, self._driver._thread_scope)
 
 
 def _rejection(error: Reject) -> Result:

@@ -31,6 +31,7 @@ from ._message import Headers, Label
 from ._result import Result
 from ._sessions import SessionDriver, expect_commit
 from ._worker.options import Invocation, WorkerError, WorkerOptions, exiting_on_error, parse_command_line
+from ._worker.probe import finds_probe
 from ._worker.server import report_interruption
 
 __all__ = ["Inbox", "emit"]
@@ -140,8 +141,13 @@ class Inbox(BaseInbox[Session]):
         def handle(*message: Any) -> Result:
             return asyncio.run_coroutine_threadsafe(self._handle_push(*message), loop).result()
 
+        def finds(value: str) -> bool:
+            return asyncio.run_coroutine_threadsafe(self._finds_probe(value), loop).result()
+
         with supervisor.catching_signals():
-            running = loop.run_in_executor(None, supervisor.run, handle)
+            running = loop.run_in_executor(
+                None, supervisor.run, handle, finds if self._has_one_database else None
+            )
             try:
                 await asyncio.shield(running)
             finally:
@@ -156,8 +162,17 @@ class Inbox(BaseInbox[Session]):
         except SystemExit as error:  # it would stop the event loop, and every other handler with it
             return report_interruption(message[0], error)
         finally:
-            if isinstance(self._sessions, async_scoped_session):
-                await self._sessions.remove()
+            await self._remove_session()
+
+    async def _finds_probe(self, value: str) -> bool:
+        try:
+            return await util.greenlet_spawn(finds_probe, self._driver, self._schema, value)
+        finally:
+            await self._remove_session()
+
+    async def _remove_session(self) -> None:
+        if isinstance(self._sessions, async_scoped_session):
+            await self._sessions.remove()
 
     def _call(self, function: Callable[..., Any], transaction: Session, *arguments: object) -> object:
         returned = function(async_session(transaction), *arguments)

@@ -5,6 +5,7 @@
 //!
 //! - `opening` waits for the databases, and checks their tables.
 //! - `changes` logs the config changes that endanger events.
+//! - `probe` lets a worker check that its handlers use the same database.
 //! - `relay_record` stores where the outboxes' events go.
 //! - `relays` runs a relay for each outbox, and `shared_tasks` the tasks that serve several of them.
 //! - `transactions` answers RocketMQ's transaction checks.
@@ -13,6 +14,7 @@
 
 mod changes;
 mod opening;
+mod probe;
 mod relay_record;
 mod relays;
 mod shared_tasks;
@@ -84,11 +86,14 @@ pub struct RunArguments {
     /// Internal to the client packages: reserve the outbox even if another inbox or relay has used it.
     #[arg(long, hide = true, requires = "worker")]
     take_over: bool,
+    /// Internal to the client packages: only store this random value, which the package then reads through its own pool.
+    #[arg(long, hide = true, requires = "worker")]
+    probe: Option<String>,
 }
 
 impl RunArguments {
     pub fn default_log_filter(&self) -> Option<&'static str> {
-        self.worker.then_some(worker::LOG_FILTER)
+        self.worker.then_some(if self.probe.is_some() { "warn" } else { worker::LOG_FILTER })
     }
 }
 
@@ -125,7 +130,11 @@ impl ProcessRole {
 
 /// Runs the relay and the consumers.
 pub async fn run_both(arguments: RunArguments) -> anyhow::Result<Exit> {
-    let RunArguments { common, until_idle, timeout, worker, take_over } = arguments;
+    let RunArguments { common, until_idle, timeout, worker, take_over, probe } = arguments;
+    if let Some(probe) = probe {
+        return Box::pin(probe::run(common, &probe, until_idle.then_some(timeout))).await;
+    }
+
     let config = load(&common, ProcessRole::Both)?;
     let worker = worker.then(|| Worker::new(&config, take_over)).transpose()?;
     let controls = Controls::watch(common, &config, worker)?;

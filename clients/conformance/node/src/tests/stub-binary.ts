@@ -26,7 +26,8 @@ export async function givenToConsign<Tx>(
   const { PATH } = process.env;
   process.env.PATH = folder;
   try {
-    await new Inbox("node", store).runWorker({ untilIdle: true, ...options });
+    // The stand-in stores nothing. With a hook, the worker does not compare its database with that of consign.
+    await new Inbox("node", store, { around: (_, attempt) => attempt() }).runWorker({ untilIdle: true, ...options });
     const [url, config] = readFileSync(record, "utf8").split("\0");
     return { url, config };
   } finally {

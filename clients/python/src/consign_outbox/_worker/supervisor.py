@@ -2,6 +2,7 @@
 
 import math
 import os
+import secrets
 import signal
 import subprocess
 import threading
@@ -17,6 +18,7 @@ from .._log import log
 from .child import Consign, configured, find_binary
 from .config import EXAMPLE_ENDPOINT, write_config
 from .options import Invocation, ReportedError, WorkerError
+from .probe import FindsProbe, require_probe
 from .server import Scope, Server
 from .store import Store
 
@@ -61,7 +63,8 @@ class Supervisor:
             self._stopped_at = now
             self._signals.append(number)
 
-    def run(self, handle: Handle, thread_scope: Scope = nullcontext) -> None:
+    def run(self, handle: Handle, finds_probe: FindsProbe | None, thread_scope: Scope = nullcontext) -> None:
+        """Without `finds_probe`, the handlers may use another database than consign."""
         invocation = self._invocation
         if invocation.prints_config:
             print(write_config(self._name, invocation, self._store, EXAMPLE_ENDPOINT), end="")
@@ -78,7 +81,7 @@ class Supervisor:
                 if invocation.command:
                     self._run_command(consign)
                 else:
-                    self._run_worker(consign)
+                    self._run_worker(consign, finds_probe, thread_scope)
         finally:
             server.close()
             self._wait_for_handlers(server)
@@ -91,7 +94,7 @@ class Supervisor:
             time.sleep(_POLL_SECONDS)
         _check_exit(self._invocation.command[0], child.returncode)
 
-    def _run_worker(self, consign: Consign) -> None:
+    def _run_worker(self, consign: Consign, finds_probe: FindsProbe | None, thread_scope: Scope) -> None:
         options = self._invocation.options
         if options.get("create_tables"):
             self._supervise(consign, ["migrate"])
@@ -101,12 +104,38 @@ class Supervisor:
             arguments.append("--until-idle")
             if until_idle is not True:
                 arguments.append(f"--timeout={math.ceil(seconds('until_idle', until_idle))}s")
+
+        if finds_probe and not self._signals:
+            value = secrets.token_hex(16)
+            self._supervise(consign, [*arguments, f"--probe={value}"])
+            self._check_probe(finds_probe, value, thread_scope)
+
         if not self._signals:
             self._supervise(consign, arguments)
         if not (self._signals or until_idle):
             raise WorkerError(
                 "consign has stopped, although the worker was not asked to: start the worker again"
             )
+
+    def _check_probe(self, finds_probe: FindsProbe, value: str, thread_scope: Scope) -> None:
+        """Reads in a new thread, as a handler does, and stops waiting for a hanging pool at a signal."""
+        errors: list[Exception] = []
+
+        def check() -> None:
+            try:
+                with thread_scope():
+                    require_probe(finds_probe, value)
+            except Exception as error:
+                errors.append(error)
+
+        if self._signals:
+            return
+        thread = threading.Thread(target=check, name="consign-probe", daemon=True)
+        thread.start()
+        while thread.is_alive() and not self._signals:
+            thread.join(_POLL_SECONDS)
+        if errors:
+            raise errors[0]
 
     def _supervise(self, consign: Consign, arguments: list[str]) -> None:
         child = self._child = consign.start_detached(arguments)

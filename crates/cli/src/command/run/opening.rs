@@ -1,5 +1,6 @@
 //! Opens the databases that the process's role needs.
 
+use anyhow::Context;
 use consign::opening::{is_unavailable, retry_while_unavailable};
 use consign::partitions::RelayOutbox;
 use consign_broker::admin::is_broker_outage;
@@ -25,6 +26,22 @@ pub struct OpenedStores {
 /// unavailable, and returns `None` if the shutdown begins first. Fails on permanent errors, such as an incompatible
 /// table. Of several outboxes, one must be usable. A worker also reserves its outbox.
 pub async fn open(
+    config: &Config,
+    role: ProcessRole,
+    controls: &Controls,
+    dashboard: &Dashboard,
+) -> anyhow::Result<Option<OpenedStores>> {
+    let opening = open_without_reserving(config, role, controls, dashboard);
+    let Some(opened) = Box::pin(opening).await? else { return Ok(None) };
+    let Some(worker) = &controls.worker else { return Ok(Some(opened)) };
+
+    let reserve = || worker.reserve_outbox(config, &opened.store);
+    let stop = controls.shutdown.clone();
+    let reserved = Box::pin(retry_while_unavailable("store", stop, worker::is_transient, reserve)).await;
+    Ok(reserved.map_err(worker::with_table_advice)?.map(|()| opened))
+}
+
+pub(super) async fn open_without_reserving(
     config: &Config,
     role: ProcessRole,
     controls: &Controls,
@@ -57,13 +74,7 @@ pub async fn open(
     let worker = controls.worker.as_ref();
     let opening =
         retry_while_unavailable("store", stop.clone(), is_unavailable, || prepare(config, role, worker));
-    let Some(opened) = Box::pin(opening).await? else { return Ok(None) };
-    let Some(worker) = worker else { return Ok(Some(opened)) };
-
-    let reserve = || worker.reserve_outbox(config, &opened.store);
-    let reserved =
-        Box::pin(retry_while_unavailable("store", stop.clone(), worker::is_transient, reserve)).await;
-    Ok(reserved.map_err(worker::with_table_advice)?.map(|()| opened))
+    Box::pin(opening).await
 }
 
 /// Makes one attempt to connect and to check the tables.
@@ -79,7 +90,8 @@ async fn prepare(
     } else {
         Reach::Home
     };
-    let store = parts::open_store_to(config, must_reach).await?;
+    let store = parts::open_store_to(config, must_reach).await;
+    let store = if worker.is_some() { store.context(worker::CANNOT_CONNECT) } else { store }?;
     // `migrate` creates no outbox for a config that only consumes. If one exists, it is still relayed, because a row
     // can name its destination without a route.
     let has_one_outbox = matches!(&config.outboxes[..], [only] if only.database.is_none());

@@ -67,10 +67,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
             return Ok(exit);
         }
 
-        let Some(check) = check.get_mut() else {
-            let servers = if config.setup.on_start { "a broker or the database" } else { "the database" };
-            return report("not idle", &[format!("{servers} did not answer")]);
-        };
+        let Some(check) = check.get_mut() else { return report_no_answer(config) };
         for (consumer, activity) in dashboard.consumer_activity() {
             *dead_lettered.entry(consumer).or_default() += activity.dead;
         }
@@ -120,6 +117,11 @@ async fn until_seems_idle(check: &SharedCheck, dashboard: &Dashboard) -> u64 {
 
 fn count_deliveries(dashboard: &Dashboard) -> u64 {
     dashboard.consumer_activity().values().map(|activity| activity.deliveries).sum()
+}
+
+pub(super) fn report_no_answer(config: &Config) -> anyhow::Result<Exit> {
+    let servers = if config.setup.on_start { "a broker or the database" } else { "the database" };
+    report("not idle", &[format!("{servers} did not answer")])
 }
 
 fn report(summary: &str, reasons: &[String]) -> anyhow::Result<Exit> {

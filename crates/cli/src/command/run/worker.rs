@@ -19,6 +19,10 @@ use crate::command::usage::{Usage, usage};
 /// The default log filter. The verification's routine results advise config keys that a worker does not have.
 pub const LOG_FILTER: &str = "info,consign_operations::reconcile::continuous::report=warn";
 
+/// The error's own advice names config keys, which a worker does not have.
+pub(super) const CANNOT_CONNECT: &str =
+    "cannot use the worker's URL, which its option database_url (Node: databaseUrl) can replace";
+
 const CREATE_TABLES: &str =
     "to create the tables at each start, set the worker's option create_tables (Node: createTables)";
 
