@@ -8,4 +8,5 @@ mod operators;
 mod outbox;
 mod plans;
 mod schema;
+mod serializable;
 pub mod server;

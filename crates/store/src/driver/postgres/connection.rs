@@ -42,6 +42,10 @@ const MINIMUM: Minimum = Minimum { product: "PostgreSQL", version: "14" };
 /// stop writes to an old primary.
 const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED";
 
+/// Begins a poll, whose implicit transaction would otherwise take `default_transaction_isolation`. A serializable poll that
+/// reads past an uncommitted event can make the server abort that event's producer.
+const POLL_ISOLATION: &str = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED";
+
 /// Every statement is short, so JIT compilation would cost more than it saves.
 const NO_JIT: &str = "SET LOCAL jit = off";
 
@@ -207,7 +211,7 @@ impl Database {
             is_on_linux: Arc::default(),
             begin_read: format!("{begin}; {READ_ONLY}"),
             begin_handler: base,
-            before_poll: format!("{common}; {NO_SCANS}"),
+            before_poll: format!("{POLL_ISOLATION}; {common}; {NO_SCANS}"),
             begin,
             options,
             settings,
