@@ -128,20 +128,21 @@ impl Grant {
     }
 }
 
-/// Splits a leading `*` or backtick-quoted name from the rest of the text. A doubled backtick inside the name
-/// stands for one backtick.
+/// Splits a leading `*` or quoted name from the rest of the text. The quote is a backtick, or `"` under `ANSI_QUOTES`. A
+/// doubled quote inside the name stands for one.
 fn split_name(text: &str) -> Option<(String, &str)> {
     if let Some(rest) = text.strip_prefix('*') {
         return Some(("*".into(), rest));
     }
-    let quoted = text.strip_prefix('`')?;
+    let quote = text.chars().next().filter(|first| matches!(first, '`' | '"'))?;
+    let quoted = &text[1..];
     let mut name = String::new();
     let mut characters = quoted.char_indices().peekable();
     while let Some((at, character)) = characters.next() {
-        if character != '`' {
+        if character != quote {
             name.push(character);
-        } else if characters.next_if(|(_, next)| *next == '`').is_some() {
-            name.push('`');
+        } else if characters.next_if(|(_, next)| *next == quote).is_some() {
+            name.push(quote);
         } else {
             return Some((name, &quoted[at + 1..]));
         }
@@ -202,6 +203,14 @@ mod tests {
         }
         let all = "GRANT SELECT, TRIGGER ON *.* TO `consign`@`%`";
         assert!(!can_see_triggers(&[all, "REVOKE TRIGGER ON `shop_1`.* FROM `consign`@`%`"]));
+    }
+
+    #[test]
+    fn names_may_have_the_quotes_of_ansi_mode() {
+        assert!(can_see_triggers(&[r#"GRANT ALL PRIVILEGES ON "shop_1".* TO "consign"@"%""#]));
+        assert!(can_see_triggers(&[r#"GRANT TRIGGER ON "shop_1"."account" TO "consign"@"%""#]));
+        assert!(!can_see_triggers(&[r#"GRANT TRIGGER ON "shop_1"."other" TO "consign"@"%""#]));
+        assert_eq!(split_name(r#""a""b`c".*"#), Some((r#"a"b`c"#.into(), ".*")));
     }
 
     #[test]
