@@ -63,6 +63,12 @@ def derive(
     return read_record(stub)
 
 
+def test_the_drivers_default_tls_mode_is_stated(stub: Path) -> None:
+    Inbox("billing", create_engine(URL.set(query={}))).run_worker(binary=stub, until_idle=True)
+
+    assert read_record(stub)[1] == ({"ssl-mode": "preferred"} if IS_MYSQL else {"sslmode": "prefer"})
+
+
 @on_postgres
 def test_connect_args_give_the_database_the_tls_mode_and_the_search_path(stub: Path) -> None:
     options = "-c search_path=consign,public"

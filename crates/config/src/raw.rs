@@ -153,7 +153,8 @@ sections! {
         /// such as PgBouncer without `max_prepared_statements`.
         pub pooled: bool,
         /// `"verified"` encrypts connections and verifies the server's certificate and name. `"off"` disables
-        /// encryption on purpose. Default: as the URL says.
+        /// encryption on purpose. Default: as the URL says, or else
+        /// [verified for a public host](../operations/security.md#tls).
         pub tls: Option<String>,
         /// Certificate authorities (PEM) to trust in addition to the public ones, for a verified connection.
         pub tls_ca_file: Option<String>,

@@ -4,7 +4,8 @@
 
 use anyhow::Context;
 use consign_core::ports::StoreError;
-use consign_store::{Rebuilds, postgres};
+use consign_store::driver::encryption::with_tls_advice;
+use consign_store::{Rebuilds, mysql, postgres};
 use sqlx::Connection;
 use sqlx::mysql::MySqlConnection;
 
@@ -77,8 +78,9 @@ async fn create_database(url: &ConnectionUrl) -> anyhow::Result<()> {
     let name = url.path.as_deref().unwrap_or_default();
     let server = ConnectionUrl { path: None, ..url.clone() };
     let text = server.expose().replacen("mariadb://", "mysql://", 1);
-    // The driver's error message may quote the URL and its password.
-    let mut connection = MySqlConnection::connect(&text).await.map_err(|error| connect_error(&error))?;
+    let options = mysql::Options::new(text).connect_options()?;
+    let connecting = MySqlConnection::connect_with(&options);
+    let mut connection = connecting.await.map_err(|error| connect_error(&error))?;
     let quoted = name.replace('`', "``");
     // Identifiers cannot be bound; the name is quoted above.
     sqlx::raw_sql(sqlx::AssertSqlSafe(format!("CREATE DATABASE IF NOT EXISTS `{quoted}`")))
@@ -91,6 +93,6 @@ async fn create_database(url: &ConnectionUrl) -> anyhow::Result<()> {
 fn connect_error(error: &sqlx::Error) -> StoreError {
     match error {
         sqlx::Error::Configuration(_) => StoreError::Data("the database URL is invalid".into()),
-        other => StoreError::Unavailable(other.to_string()),
+        other => with_tls_advice(StoreError::Unavailable(other.to_string())),
     }
 }

@@ -132,7 +132,7 @@ impl ConnectionUrl {
             dialect::translate(&mut url).map_err(InvalidUrl::Dialect)?;
         }
         if matches!(url.scheme.as_str(), "mysql" | "mariadb") {
-            translate_tls(&url.scheme, &mut url.query).map_err(InvalidUrl::Dialect)?;
+            translate_tls(&url.scheme, &url.host, &mut url.query).map_err(InvalidUrl::Dialect)?;
         }
         if url.is_postgres() {
             // libpq allows a socket's directory as the host, and the password in the query. Move the directory into

@@ -47,7 +47,7 @@ pub(crate) mod checks;
 mod connector;
 pub mod database;
 pub(crate) mod dialect;
-mod encryption;
+pub mod encryption;
 pub mod failure;
 mod fast_pool;
 mod handler_pool;

@@ -35,7 +35,8 @@ export function mysqlUrl(settings: MysqlSettings): string {
   if (unsupported) throw cannotDerive(`the pool has the setting "${unsupported}"`);
 
   const { host, port, user, password, database, socketPath, ssl } = settings;
-  const parameters = { socket: socketPath, ...(ssl ? tlsParameters(ssl) : {}) };
+  // Without a stated mode, consign would verify a public host that the pool reaches without TLS.
+  const parameters = { socket: socketPath, ...(ssl ? tlsParameters(ssl) : { "ssl-mode": "preferred" }) };
   return formatUrl({ scheme: "mysql", host, port, user, password, database, parameters });
 }
 

@@ -47,7 +47,8 @@ export function postgresUrl(Client: PgClientClass | undefined, settings: object)
       host: isSocket ? host : undefined,
       options,
       pgbouncer: written.pgbouncer,
-      sslmode: written.sslmode === "disable" ? "disable" : undefined,
+      // Without a stated mode, consign would verify a public host that the pool reaches without TLS.
+      sslmode: written.sslmode === "disable" ? "disable" : "prefer",
       ...(ssl ? tlsParameters(typeof ssl === "object" ? ssl : {}, written) : {}),
     },
   });

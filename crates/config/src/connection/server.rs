@@ -54,7 +54,7 @@ const POSTGRES: UrlSyntax = UrlSyntax {
 /// The TLS mode for database connections.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Tls {
-    /// Follow the URL. By default, encrypt if the server supports it, without verifying the certificate.
+    /// Follow the URL. By default, verify a public host, and encrypt to others if they support it.
     #[default]
     AsUrl,
     /// Encryption is explicitly disabled.

@@ -40,15 +40,22 @@ async fn the_strictest_request_decides_the_tls_mode() {
         ("ssl-mode=verify_identity&ssl_verify_cert=true", "VerifyIdentity"),
         ("ssl-mode=verify_identity&sslMode=DISABLED&tls=skip-verify", "VerifyIdentity"),
         // An authority and `ssl=true` are only defaults.
-        ("sslca=ca", "VerifyCa"),
+        ("sslca=ca", "VerifyIdentity"),
         ("ssl_ca=ca", "VerifyIdentity"),
-        ("ssl_ca=ca&ssl_check_hostname=false", "VerifyCa"),
-        ("ssl_ca=ca&ssl_verify_cert=false", "Preferred"),
+        ("ssl_ca=ca&ssl_verify_cert=false", "Required"),
+        ("ssl_ca=ca&useSSL=false", "Preferred"),
         ("ssl-ca=ca&ssl-mode=required", "Required"),
         ("sslca=ca&ssl_mode=required", "Required"),
-        ("sslcert=ca&sslaccept=accept_invalid_certs", "Preferred"),
+        ("sslcert=ca&sslaccept=accept_invalid_certs", "Required"),
         ("ssl=true", "VerifyIdentity"),
-        ("ssl=true&ssl_verify_cert=false", "Preferred"),
+        ("ssl=true&ssl_verify_cert=false", "Required"),
+        // A spelling that turns TLS on requires it.
+        ("tls=skip-verify", "Required"),
+        (r#"ssl={"rejectUnauthorized":false,"ciphers":"HIGH"}"#, "Required"),
+        ("ssl=true&sslaccept=accept_invalid_certs", "Required"),
+        // The system's authorities must not vouch for any name beside a named authority.
+        ("ssl-mode=verify_ca&ssl-ca=ca", "VerifyIdentity"),
+        ("ssl_ca=ca&ssl_check_hostname=false", "VerifyIdentity"),
         // sqlx's own parameters keep their meaning.
         ("ssl-mode=verify_identity&sslmode=disabled", "Disabled"),
         ("sslcert=client&sslkey=key&tls-sni-servername=db.example", "Preferred"),
@@ -60,9 +67,9 @@ async fn the_strictest_request_decides_the_tls_mode() {
 #[tokio::test]
 async fn the_named_driver_and_the_keys_of_the_store_decide_the_tls_mode() {
     for (url, keys, mode) in [
-        ("mysql://db/x?useSSL=true", "", "Preferred"),
+        ("mysql://db/x?useSSL=true", "", "Required"),
         ("mariadb://db/x?useSsl=true", "", "VerifyIdentity"),
-        ("mariadb://db/x?useSsl=true&trustServerCertificate=true", "", "Preferred"),
+        ("mariadb://db/x?useSsl=true&trustServerCertificate=true", "", "Required"),
         ("jdbc:mysql://db/x?sslMode=REQUIRED&verifyServerCertificate=true", "", "Required"),
         ("jdbc:mysql://db/x?password=p&sslaccept=strict", "", "VerifyIdentity"),
         ("mysql+pymysql://db/x?ssl_disabled=true&ssl_verify_cert=true", "", "VerifyCa"),
@@ -75,6 +82,34 @@ async fn the_named_driver_and_the_keys_of_the_store_decide_the_tls_mode() {
 }
 
 #[tokio::test]
+async fn a_public_host_is_verified_unless_a_weaker_mode_is_stated() {
+    for (scheme, query, keys, mode) in [
+        ("mysql", "", "", "VerifyIdentity"),
+        ("mysql", "useSSL=true", "", "VerifyIdentity"),
+        ("jdbc:mysql", "", "", "VerifyIdentity"),
+        ("jdbc:mysql", "useSSL=true&requireSSL=true", "", "VerifyIdentity"),
+        ("mysql+pymysql", "ssl_cert=client&ssl_key=key", "", "VerifyIdentity"),
+        ("mysql", "", "tls = 'off'", "Disabled"),
+        ("mysql", "useSSL=true", "tls = 'off'", "Disabled"),
+        ("mysql", "ssl-mode=preferred", "", "Preferred"),
+        ("mysql", "ssl-mode=required&useSSL=true", "", "Required"),
+        ("mysql", "tls=skip-verify", "", "Required"),
+        ("mysql", "useSSL=false", "", "Preferred"),
+        ("mysql", "sslMode=PREFERRED", "", "Preferred"),
+        ("mysql", "ssl_check_hostname=false", "", "VerifyCa"),
+        ("mysql", "socket=/run/mysqld.sock", "", "Preferred"),
+        ("jdbc:mysql", "useSSL=false", "", "Disabled"),
+        ("jdbc:mysql", "useSSL=true&verifyServerCertificate=false", "", "Required"),
+        ("jdbc:mysql", "verifyServerCertificate=false", "", "Preferred"),
+    ] {
+        let config = store(&format!("{scheme}://db.example.com/x?{query}")) + keys;
+
+        assert_eq!(mode_of(&config), mode, "{config}");
+        assert_eq!(read(&config).unwrap().findings, [], "{config}");
+    }
+}
+
+#[tokio::test]
 async fn a_parameter_that_relaxes_tls_is_ignored_and_reported() {
     for query in [
         "useSSL=false",
@@ -83,11 +118,8 @@ async fn a_parameter_that_relaxes_tls_is_ignored_and_reported() {
         "ssl_mode=preferred",
         "ssl=0",
         "ssl_ca=",
-        r#"ssl={"rejectUnauthorized":false,"ciphers":"HIGH"}"#,
-        "sslaccept=accept_invalid_certs",
         "tls=false",
         "tls=preferred",
-        "tls=skip-verify",
         "tls-skip-verify",
         "x-tls-insecure-skip-verify=true",
         "ssl_disabled=True",

@@ -23,7 +23,7 @@ fn unknown_query_parameters_are_reported_with_a_replacement() {
     for (query, name, fix) in [
         ("ssl_mode=disabled", "\"ssl_mode\"", "write ssl-mode, or"),
         ("sslMode=PREFERRED", "\"sslMode\"", "write sslmode, or"),
-        ("useSSL=true", "\"useSSL\"", "tls = \"verified\""),
+        ("useSSL=false", "\"useSSL\"", "tls = \"verified\""),
         ("serverTimezone=UTC", "\"serverTimezone\"", "supported parameters are ssl-mode, "),
         ("time_zone=UTC", "\"time_zone\"", "set time_zone in [store]"),
         ("p@ss=w0rd", "an unknown query parameter", "%3F"),

@@ -4,6 +4,7 @@
 //! parsed, and [`translate`] converts its query afterwards. The TLS parameters that any MySQL URL may have are left to
 //! the store's `translate_tls`, which runs last.
 
+use consign_store::driver::encryption::is_public_host;
 use consign_store::mysql::tls_parameters::{explain_unsupported, is_tls_name, strengthens_tls};
 use consign_store::postgres;
 
@@ -65,6 +66,12 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
     let mut stated_mode = None;
     let mut implied_modes = Vec::new();
     let mut follows_password = false;
+    // A switch that only turns TLS on states no weaker mode, so a public host is still verified.
+    let skips_verification = url.query.iter().any(|(name, value)| {
+        name.eq_ignore_ascii_case("verifyServerCertificate") && value.eq_ignore_ascii_case("false")
+    });
+    let is_public = is_public_host(&url.host);
+    let encrypted = if is_public && !skips_verification { "verify_identity" } else { "required" };
     for (name, value) in std::mem::take(&mut url.query) {
         let lower = name.to_ascii_lowercase();
         let word = value.to_ascii_lowercase().replace('-', "_");
@@ -80,7 +87,7 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
             (false, "serversslcert", _) => keep("ssl-ca"),
             (false, "ssl_ca" | "ssl_cert" | "ssl_key", _) => {
                 keep(&lower.replace('_', "-"));
-                implied_modes.push(if lower == "ssl_ca" { "verify_identity" } else { "required" });
+                implied_modes.push(if lower == "ssl_ca" { "verify_identity" } else { encrypted });
             }
             (false, "sslmode" | "ssl_mode" | "ssl-mode", _) => {
                 stated_mode = Some(mysql_mode(&word).to_owned());
@@ -88,7 +95,7 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
             (false, "usessl", "false") | (false, "ssl_disabled", "true") => implied_modes.push("disabled"),
             // MariaDB's driver verifies the server when it encrypts, and MySQL's does not.
             (false, "usessl", "true") if url.scheme == "mariadb" => implied_modes.push("verify_identity"),
-            (false, "usessl" | "requiressl", "true") => implied_modes.push("required"),
+            (false, "usessl" | "requiressl", "true") => implied_modes.push(encrypted),
             (false, "verifyservercertificate", "true") => implied_modes.push("verify_ca"),
             (false, "requiressl" | "verifyservercertificate" | "ssl_disabled", "false")
             | (true, "gssencmode", "disable") => {}
@@ -111,6 +118,7 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
     }
 
     let strictest = SSL_MODES.into_iter().rfind(|mode| implied_modes.contains(mode));
+    let strictest = strictest.or((is_public && skips_verification && !is_postgres).then_some("preferred"));
     url.query.extend(stated_mode.or(strictest.map(Into::into)).map(|mode| ("ssl-mode".into(), mode)));
 
     // These parts are printed, and would show the password of a URL such as `//host/db;password=…`.

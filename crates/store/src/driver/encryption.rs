@@ -1,5 +1,11 @@
 //! TLS settings, and the check for connections that are unencrypted or unverified.
 //!
+//! Both drivers follow two rules:
+//!
+//! - A [public host](is_public_host) is verified, unless the URL or the options state a weaker mode.
+//! - If a certificate is verified against a named authority, so is its host name. sqlx always trusts the system's authorities
+//!   too (`connector` in its `tls_rustls.rs`), so a certificate for any other name could otherwise impersonate the server.
+//!
 //! The MySQL and PostgreSQL drivers each describe their connection as a [`Transport`]. `consign doctor` reports
 //! its finding, and a process logs it at startup.
 
@@ -11,14 +17,14 @@ use consign_core::ports::StoreError;
 /// The TLS mode of connections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Encryption {
-    /// Use the URL's `ssl-mode` or `sslmode`. Without one, encrypt if the server supports it.
+    /// Use the URL's `ssl-mode` or `sslmode`. Without one, verify a public host, and encrypt to others if they support it.
     #[default]
     AsUrl,
     /// Never encrypt.
     Off,
     /// Always encrypt, without verifying the server.
     Required,
-    /// Always encrypt, and verify the server's certificate.
+    /// Always encrypt, and verify the server's certificate. With a named authority, also verify the host name.
     VerifyCertificate,
     /// Always encrypt, and verify the server's certificate and host name.
     VerifyIdentity,
@@ -28,6 +34,19 @@ const CODE: &str = "session-encryption";
 const FIX: &str = "verify the server: in [store], set tls_ca_file to the authority that signed its certificate, or tls = \
      \"verified\" for a public authority; if you pass your own pool, use its mode that verifies the host name. See \
      docs/operations/security.md";
+
+const TO_VERIFY: &str = "To verify the server, use a host name that is in its certificate, and name its authority with \
+     tls_ca_file in [store], or with sslrootcert in the URL (MySQL: ssl-ca)";
+const TO_SKIP_VERIFICATION: &str = "To encrypt without verification, make sslmode=require (MySQL: ssl-mode=required) the only \
+     TLS setting of the URL and of [store]";
+
+/// The last labels of names that only a private network resolves: those of RFC 6762, appendix G, and of RFC 8375, and those of
+/// Kubernetes and Consul.
+#[rustfmt::skip]
+const INTERNAL_SUFFIXES: [&str; 13] = [
+    ".localhost", ".localdomain", ".local", ".internal", ".intranet", ".private", ".corp", ".home", ".lan", ".home.arpa",
+    ".svc", ".default", ".consul",
+];
 
 /// How a server is reached.
 pub(super) struct Transport<'h> {
@@ -52,7 +71,6 @@ impl Transport<'_> {
         let subject = format!("connection to {}", self.host.filter(|host| !is_this_machine(host))?);
         let text = match (self.mode, encrypted) {
             (Encryption::VerifyIdentity, _) => return None,
-            // The driver trusts the public authorities in addition to the configured one.
             (Encryption::VerifyCertificate, _) => {
                 let text = "the server's certificate is verified, but its host name is not: any certificate from a \
                  public authority can impersonate the server";
@@ -76,7 +94,7 @@ impl Transport<'_> {
 }
 
 /// Appends advice to a TLS error.
-pub(super) fn with_tls_advice(error: StoreError) -> StoreError {
+pub fn with_tls_advice(error: StoreError) -> StoreError {
     let StoreError::Unavailable(text) = error else { return error };
     // rustls cannot parse such a certificate, so it fails even where nothing is verified (launchbadge/sqlx#3091).
     let advice = if text.contains("UnsupportedCertVersion") {
@@ -85,18 +103,41 @@ pub(super) fn with_tls_advice(error: StoreError) -> StoreError {
          extensions, such as subjectAltName), or write tls = \"off\" in [store] to connect without encryption"
     } else if text.contains("CaUsedAsEndEntity") {
         // OpenSSL accepts such a certificate, so the application may well connect to the same server.
-        ": the server's certificate is marked as a certificate authority, as `openssl req -x509` does by default, so consign \
-         cannot verify it. Replace it with one that has basicConstraints = CA:FALSE and a subjectAltName with the host name"
+        &format!(
+            ": the server's certificate is marked as a certificate authority, as `openssl req -x509` does by default, so consign \
+             cannot verify it. Replace it with one that has basicConstraints = CA:FALSE and a subjectAltName with the host name. \
+             {TO_SKIP_VERIFICATION}"
+        )
     } else if text.contains("invalid peer certificate") {
-        ": connect with a host name that is in the server's certificate, and set tls_ca_file to the \
-         authority that signed it"
+        &format!(". {TO_VERIFY}. {TO_SKIP_VERIFICATION}")
     } else if text.contains("server does not support TLS") {
-        ": give the server a certificate, or set tls = \"off\" in [store] if unencrypted traffic is \
-         acceptable"
+        &format!(
+            ", so give it a certificate. {TO_VERIFY}. To connect without encryption, set tls = \"off\" in [store], or make \
+             sslmode=disable (MySQL: ssl-mode=disabled) the only TLS setting of the URL"
+        )
     } else {
         ""
     };
     StoreError::Unavailable(text + advice)
+}
+
+/// Returns whether a URL's host may be on the internet. Private addresses, single labels and internal suffixes are not. Only the
+/// text decides, because an attacker on the network could forge the answer of DNS.
+pub fn is_public_host(host: &str) -> bool {
+    match host.trim_matches(['[', ']']).parse::<IpAddr>().map(|address| address.to_canonical()) {
+        Ok(IpAddr::V4(ip)) => {
+            // The shared address space of RFC 6598, which cloud networks and VPNs use.
+            let is_shared = matches!(ip.octets(), [100, 64..=127, ..]);
+            !(ip.is_private() || is_shared || ip.is_link_local() || ip.is_loopback() || ip.is_unspecified())
+        }
+        Ok(IpAddr::V6(ip)) => {
+            !(ip.is_unique_local() || ip.is_unicast_link_local() || ip.is_loopback() || ip.is_unspecified())
+        }
+        Err(_) => {
+            let name = host.trim_end_matches('.').to_ascii_lowercase();
+            name.contains('.') && !INTERNAL_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+        }
+    }
 }
 
 fn is_this_machine(host: &str) -> bool {
@@ -141,6 +182,20 @@ mod tests {
 
         assert!(text.contains("CA:FALSE") && text.contains("subjectAltName"), "{text}");
         assert!(!text.contains("tls_ca_file"), "{text}");
+    }
+
+    #[test]
+    fn only_the_text_of_a_host_decides_whether_it_is_public() {
+        let private = "localhost db DB. postgres.shop.svc pg.shop.svc.cluster.local. pg.default host.docker.internal \
+                       127.0.0.1 0.0.0.0 10.0.0.7 172.31.0.1 192.168.1.1 100.64.0.1 [::1] fd00::7 [fe80::1] ::ffff:10.0.0.7";
+        let public = "db.example.com DB.EXAMPLE.COM. example.com db.internal.example.com localhost.example db.notlocal \
+                      203.0.113.7 172.32.0.1 100.128.0.1 [2001:db8::1] ::ffff:203.0.113.7";
+
+        for (hosts, expected) in [(private, false), (public, true)] {
+            for host in hosts.split(' ') {
+                assert_eq!(is_public_host(host), expected, "{host}");
+            }
+        }
     }
 
     #[test]

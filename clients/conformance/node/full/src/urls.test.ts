@@ -22,13 +22,13 @@ function storeOf(config: Knex.Config) {
 
 void test("the URL has the password and the TLS settings of Knex", async () => {
   const cases: [Knex.Config, string][] = [
-    [{ client: "pg", connection }, `postgres://${SERVER}`],
+    [{ client: "pg", connection }, `postgres://${SERVER}?sslmode=prefer`],
     [
       { client: "pg", connection: `postgres://${SERVER}?ssl=true` },
       `postgres://${SERVER}?sslmode=verify-full`,
     ],
     [{ client: "mysql2", connection: { ...connection, ssl: {} } }, `mysql://${SERVER}?ssl-mode=verify_ca`],
-    [{ client: "mysql2", connection: { uri: `mysql://${SERVER}` } }, `mysql://${SERVER}`],
+    [{ client: "mysql2", connection: { uri: `mysql://${SERVER}` } }, `mysql://${SERVER}?ssl-mode=preferred`],
   ];
 
   for (const [config, expected] of cases) assert.equal(await urlGivenToConsign(storeOf(config)), expected);

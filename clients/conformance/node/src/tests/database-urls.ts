@@ -41,13 +41,16 @@ export function testPostgresUrls(): void {
   test("the URL has the server, the options and the TLS settings of pg", async () => {
     forgetVariables();
     const cases: [PoolConfig, string][] = [
-      [SETTINGS, base],
-      [{ ...SETTINGS, host: "::1" }, `postgres://${LOGIN}@[::1]:6000/shop`],
-      [{ ...SETTINGS, host: "/run/db" }, `postgres://${LOGIN}@localhost:6000/shop?host=%2Frun%2Fdb`],
-      [{ ...SETTINGS, options: "-c search_path=eu" }, `${base}?options=-c%20search_path%3Deu`],
+      [SETTINGS, `${base}?sslmode=prefer`],
+      [{ ...SETTINGS, host: "::1" }, `postgres://${LOGIN}@[::1]:6000/shop?sslmode=prefer`],
+      [
+        { ...SETTINGS, host: "/run/db" },
+        `postgres://${LOGIN}@localhost:6000/shop?host=%2Frun%2Fdb&sslmode=prefer`,
+      ],
+      [{ ...SETTINGS, options: "-c search_path=eu" }, `${base}?options=-c%20search_path%3Deu&sslmode=prefer`],
       [{ ...SETTINGS, ssl: true }, `${base}?sslmode=verify-full`],
       [{ connectionString: base, ssl: { rejectUnauthorized: false } }, `${base}?sslmode=require`],
-      [{ connectionString: base, database: "overridden" }, base],
+      [{ connectionString: base, database: "overridden" }, `${base}?sslmode=prefer`],
       [written("sslmode=require"), `${base}?sslmode=verify-full`],
       [written("sslmode=disable"), `${base}?sslmode=disable`],
       [written("sslmode=no-verify"), `${base}?sslmode=require`],
@@ -57,7 +60,7 @@ export function testPostgresUrls(): void {
         `${base}?sslmode=verify-full&sslcert=${FILE}&sslkey=${FILE}`,
       ],
       // pg ignores Prisma's parameter `schema`, but consign would follow it.
-      [written("schema=eu&pgbouncer=true"), `${base}?pgbouncer=true`],
+      [written("schema=eu&pgbouncer=true"), `${base}?pgbouncer=true&sslmode=prefer`],
     ];
 
     for (const [config, expected] of cases)
@@ -102,8 +105,8 @@ export function testMysqlUrls(): void {
   test("the URL has the server and the TLS settings of mysql2", async () => {
     forgetVariables();
     const cases: [PoolOptions, string][] = [
-      [{}, base],
-      [{ socketPath: "/run/db.sock" }, `${base}?socket=%2Frun%2Fdb.sock`],
+      [{}, `${base}?ssl-mode=preferred`],
+      [{ socketPath: "/run/db.sock" }, `${base}?socket=%2Frun%2Fdb.sock&ssl-mode=preferred`],
       [{ ssl: {} }, `${base}?ssl-mode=verify_ca`],
       [{ ssl: { verifyIdentity: true } }, `${base}?ssl-mode=verify_identity`],
       [{ ssl: { rejectUnauthorized: false } }, `${base}?ssl-mode=required`],
@@ -128,7 +131,7 @@ export function testMysqlUrls(): void {
 
     const given = await givenToConsign(mysqlStore(pool));
 
-    assert.match(given.url, /\/information_schema$/);
+    assert.match(given.url, /\/information_schema\?ssl-mode=preferred$/);
     assert.match(given.config, /^time_zone = "\+09:00"$/m);
     await pool.end();
   });

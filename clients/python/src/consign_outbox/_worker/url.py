@@ -1,8 +1,10 @@
 """Writes the URL with which consign reaches the database of the application's connection.
 
-A setting that affects the server's identity or the encryption is translated, or else refused.
+A setting that affects the server's identity or the encryption is translated, or else refused. The URL
+states the connection's TLS mode, or consign would verify a public host that the application does not.
 """
 
+import os
 import re
 from collections.abc import Mapping
 from pathlib import Path
@@ -58,7 +60,7 @@ def libpq_url(connection: Any, configured: Parameters, role: str | None = None) 
     if configured.get("hostaddr"):
         refuse("the connection has the parameter hostaddr")
 
-    query = {name: given.pop(name) for name in _LIBPQ_KEPT if name in given}
+    query = {"sslmode": "prefer"} | {name: given.pop(name) for name in _LIBPQ_KEPT if name in given}
     if role:
         escaped = re.sub(r"([\\\s])", r"\\\1", role)
         query["options"] = f"{query.get('options', '')} -c role={escaped}".lstrip()
@@ -76,7 +78,7 @@ def libpq_url(connection: Any, configured: Parameters, role: str | None = None) 
 def postgres_url(parameters: Parameters, database: str, user: str) -> str:
     """Translates the arguments of asyncpg's or pg8000's `connect`."""
     given = {name: value for name, value in parameters.items() if value is not None}
-    query = {}
+    query = {"sslmode": os.environ.get("PGSSLMODE") or "prefer"}
     if isinstance(given.get("ssl"), bool | str):
         mode = given.pop("ssl")
         query["sslmode"] = {True: "verify-full", False: "disable"}.get(mode, mode)
@@ -131,6 +133,8 @@ def _take_mysql_tls(given: dict[str, Any]) -> dict[str, Any]:
         refuse("consign does not know the connection's ssl_mode")
 
     query = {name: given.pop(name) for name in ("ssl_ca", "ssl_cert", "ssl_key") if name in given}
+    if not modes and "ssl_ca" not in query:  # with an authority, consign verifies the server
+        modes.add("required" if query else "preferred")
     return query | ({"ssl-mode": max(modes, key=_MYSQL_MODES.index)} if modes else {})
 
 

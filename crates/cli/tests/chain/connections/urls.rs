@@ -1,6 +1,6 @@
 //! URLs that are copied from an application: their TLS parameters and their character set.
 
-use consign_testkit::servers::with_database;
+use consign_testkit::servers::{address, with_address, with_database};
 
 use crate::harness::child::drain;
 use crate::harness::command::{CommandOutput, run_with_variables, set_up};
@@ -140,6 +140,34 @@ async fn the_tls_variables_of_libpq_are_defaults_for_the_url() {
             Some(reason) => assert_refused(&output, reason, &case),
             None => assert_connected(&output, &case),
         }
+    }
+}
+
+/// `PGHOSTADDR` leads the public name to the test's server, whose certificate is for `localhost`.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and the certificate authority of RabbitMQ"]
+async fn a_server_with_a_certificate_for_another_name_is_refused_unless_a_weaker_mode_is_stated() {
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    let server = deployment.store_url();
+    let server = server.split('?').next().unwrap();
+    let system_authority = environment("CONSIGN_TEST_POSTGRES_TLS_CA");
+    let named_authority = environment("CONSIGN_TEST_TLS_CA");
+    let variables = [("PGHOSTADDR", "127.0.0.1"), ("SSL_CERT_FILE", &*system_authority)];
+    let connect_as = |host: &str, query: &str| {
+        let url = with_address(server, format!("{host}:{}", address(server).port()));
+        connect(&deployment, &format!("{url}?{query}"), &variables)
+    };
+
+    connect_as("db.example.com", "").assert_stderr(1, &[UNTRUSTED, "tls_ca_file", "sslmode=require"]);
+    for mode in ["verify-ca", "require"] {
+        let query = format!("sslmode={mode}&sslrootcert={named_authority}");
+        assert_refused(&connect_as("db", &query), UNTRUSTED, &query);
+    }
+
+    for (host, query) in
+        [("db.example.com", "sslmode=require"), ("db.example.com", "sslmode=verify-ca"), ("db.shop.svc", "")]
+    {
+        assert_connected(&connect_as(host, query), &format!("{host} {query}"));
     }
 }
 

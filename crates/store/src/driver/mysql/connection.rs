@@ -30,7 +30,7 @@ use super::{DIALECT, abandoned, failure};
 use crate::driver::connector::Connector;
 use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
-use crate::driver::encryption::{Encryption, Transport};
+use crate::driver::encryption::{Encryption, Transport, is_public_host};
 use crate::driver::server::{Pools, Server, check_time_zone};
 use crate::driver::server_pool::{LoginKey, ServerLogin, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
@@ -94,7 +94,9 @@ impl Options {
         }
     }
 
-    pub(in crate::driver) fn connect_options(&self) -> Result<MySqlConnectOptions, StoreError> {
+    /// Returns the settings for sqlx. Fails if an option is invalid.
+    #[doc(hidden)]
+    pub fn connect_options(&self) -> Result<MySqlConnectOptions, StoreError> {
         let malformed =
             || StoreError::Data("url is not of the form mysql://user:password@host:port/database".into());
         // Without `//`, sqlx would treat the rest of the URL, including the password, as the database name.
@@ -104,9 +106,12 @@ impl Options {
 
         // Discard the parsers' error messages, which may quote parts of the URL.
         let mut url = Url::parse(&self.url).map_err(|_| malformed())?;
-        let mut query = url.query_pairs().into_owned().collect();
-        translate_tls(url.scheme(), &mut query)
+        let mut query: Vec<_> = url.query_pairs().into_owned().collect();
+        translate_tls(url.scheme(), url.host_str().unwrap_or_default(), &mut query)
             .map_err(|problem| StoreError::Data(format!("the URL {problem}")))?;
+        let has = |names: [&str; 2]| query.iter().any(|(name, _)| names.contains(&name.as_str()));
+        let states_mode = has(["ssl-mode", "sslmode"]);
+        let names_authority = has(["ssl-ca", "sslca"]) || self.certificate_authority.is_some();
         url.query_pairs_mut().clear().extend_pairs(query);
 
         let mut options = MySqlConnectOptions::from_url(&url)
@@ -122,7 +127,11 @@ impl Options {
         let host = options.get_host().trim_matches(['[', ']']).to_owned();
         options = options.host(&host);
 
+        let is_public = options.get_socket().is_none() && is_public_host(&host);
         options = match self.encryption {
+            Encryption::AsUrl if !states_mode && (is_public || self.certificate_authority.is_some()) => {
+                options.ssl_mode(MySqlSslMode::VerifyIdentity)
+            }
             Encryption::AsUrl => options,
             Encryption::Off => options.ssl_mode(MySqlSslMode::Disabled),
             Encryption::Required => options.ssl_mode(MySqlSslMode::Required),
@@ -131,6 +140,10 @@ impl Options {
         };
         if let Some(file) = &self.certificate_authority {
             options = options.ssl_ca(file);
+        }
+        // sqlx would also accept the system's authorities, for any name.
+        if names_authority && matches!(options.get_ssl_mode(), MySqlSslMode::VerifyCa) {
+            options = options.ssl_mode(MySqlSslMode::VerifyIdentity);
         }
 
         // RDS asks for an IAM token as clear text, which only a verified server may get.

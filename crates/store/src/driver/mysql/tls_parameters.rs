@@ -2,16 +2,20 @@
 //!
 //! sqlx ignores a parameter that it does not know, so it would send the password to an unverified server although the
 //! URL has `sslaccept=strict`. A `mysql://` URL does not say which driver it was written for. The translation
-//! therefore only ever makes the TLS mode stricter:
+//! therefore never goes below sqlx's default, which is to encrypt if the server offers it:
 //!
 //! - A parameter that asks for verification gets it, even beside a weaker mode.
 //! - A certificate authority or `ssl=true` implies verification, unless the URL states a mode or relaxes TLS.
-//! - A parameter that disables or relaxes TLS stays in the query, where sqlx ignores it and `doctor` reports it.
+//! - A parameter that turns TLS on requires it. On a public host, it implies verification too.
+//! - A parameter that disables or relaxes TLS exempts a public host from verification. Otherwise it stays in the query, where
+//!   sqlx ignores it and `doctor` reports it.
 //! - Any other TLS parameter is an error.
 //!
 //! Translating the result again changes nothing, so the config and the driver can both do it.
 
 use serde_json::{Map, Value};
+
+use crate::driver::encryption::is_public_host;
 
 /// A parameter with one of these in its name concerns encryption.
 const TLS_WORDS: [&str; 6] = ["ssl", "tls", "cert", "keystore", "truststore", "gssenc"];
@@ -71,6 +75,10 @@ enum Meaning {
     Demands(Mode),
     /// A switch that turns TLS on, and implies a verified certificate and host name.
     Enables,
+    /// A switch that turns TLS on, and says nothing about verification.
+    Encrypts,
+    /// A switch that turns TLS on, and verification off.
+    EncryptsUnverified,
     /// A switch that says that this mode is enough.
     Relaxes(Mode),
     /// The file of a certificate authority, and the mode that it implies.
@@ -86,17 +94,21 @@ impl Meaning {
         match self {
             Self::OwnMode(_) | Self::ForeignMode(_) => Mode::Disabled,
             Self::Relaxes(mode) => mode,
+            Self::EncryptsUnverified => Mode::Required,
             _ => Mode::VerifyIdentity,
         }
     }
 }
 
-/// Rewrites the decoded `query` of a URL with this `scheme`. The error continues a sentence whose subject is the URL,
-/// and quotes no value.
-pub fn translate_tls(scheme: &str, query: &mut Vec<(String, String)>) -> Result<(), String> {
+/// Rewrites the decoded `query` of a URL with this `scheme` and `host`. The error continues a sentence whose subject is the
+/// URL, and quotes no value.
+pub fn translate_tls(scheme: &str, host: &str, query: &mut Vec<(String, String)>) -> Result<(), String> {
     let meanings = read_query(scheme, query);
     let implied_max = meanings.iter().map(|meaning| meaning.implied_max()).min();
-    let implied = |mode: Mode| Some(mode).min(implied_max).filter(|mode| *mode >= Mode::VerifyCa);
+    let implied = |mode: Mode| Some(mode).min(implied_max).filter(|mode| *mode >= Mode::Required);
+    let has_own_mode = meanings.iter().any(|meaning| matches!(meaning, Meaning::OwnMode(_)));
+    let verifies_by_default =
+        !has_own_mode && is_public_host(host) && query.iter().all(|(name, _)| name != "socket");
 
     let mut own_mode = None;
     let mut wanted_mode = None;
@@ -119,8 +131,14 @@ pub fn translate_tls(scheme: &str, query: &mut Vec<(String, String)>) -> Result<
             Meaning::ForeignMode(mode) | Meaning::Demands(mode) if mode >= Mode::Required => {
                 wanted_mode = wanted_mode.max(Some(mode));
             }
-            Meaning::Enables if implied(Mode::VerifyIdentity).is_some() => {
-                wanted_mode = wanted_mode.max(implied(Mode::VerifyIdentity));
+            Meaning::Enables | Meaning::Encrypts | Meaning::EncryptsUnverified => {
+                let may_verify = meaning == Meaning::Enables || verifies_by_default;
+                let verified = implied(Mode::VerifyIdentity).filter(|_| may_verify);
+                wanted_mode = wanted_mode.max(verified).max(Some(Mode::Required));
+            }
+            Meaning::ForeignMode(_) | Meaning::Relaxes(_) if verifies_by_default => {
+                let verified = implied_max.filter(|mode| *mode == Mode::VerifyCa);
+                wanted_mode = wanted_mode.max(verified).max(Some(Mode::Preferred));
             }
             Meaning::Authority(mode) => {
                 wanted_mode = wanted_mode.max(implied(mode));
@@ -128,11 +146,7 @@ pub fn translate_tls(scheme: &str, query: &mut Vec<(String, String)>) -> Result<
             }
             Meaning::ClientCertificate => keep_file("ssl-cert"),
             Meaning::ClientKey => keep_file("ssl-key"),
-            Meaning::Neutral
-            | Meaning::ForeignMode(_)
-            | Meaning::Demands(_)
-            | Meaning::Enables
-            | Meaning::Relaxes(_) => keep(),
+            Meaning::Neutral | Meaning::ForeignMode(_) | Meaning::Demands(_) | Meaning::Relaxes(_) => keep(),
             Meaning::Unsupported => return Err(describe_unsupported(query, index)),
         }
     }
@@ -151,7 +165,12 @@ pub fn strengthens_tls(name: &str, value: &str) -> bool {
         Meaning::OwnMode(mode) | Meaning::ForeignMode(mode) | Meaning::Demands(mode) => {
             mode >= Mode::Required
         }
-        Meaning::Enables | Meaning::Authority(_) | Meaning::ClientCertificate | Meaning::ClientKey => true,
+        Meaning::Enables
+        | Meaning::Encrypts
+        | Meaning::EncryptsUnverified
+        | Meaning::Authority(_)
+        | Meaning::ClientCertificate
+        | Meaning::ClientKey => true,
         Meaning::Neutral | Meaning::Relaxes(_) | Meaning::Unsupported => false,
     }
 }
@@ -224,24 +243,23 @@ fn read_parameter(scheme: &str, name: &str, value: &str) -> Meaning {
         ("tls", Some(true)) | ("trustservercertificate", Some(false)) => {
             Meaning::Demands(Mode::VerifyIdentity)
         }
-        // MariaDB's JDBC driver verifies the server when it encrypts. To Connector/J, `useSSL=true` is the default mode.
+        // MariaDB's JDBC driver verifies the server when it encrypts, and Connector/J does not.
         ("usessl", Some(true)) if scheme == "mariadb" => Meaning::Enables,
-        ("usessl", Some(true)) | ("ssldisabled" | "disablesslhostnameverification", Some(false)) => {
-            Meaning::Neutral
-        }
+        ("usessl" | "requiressl", Some(true)) => Meaning::Encrypts,
+        ("usessl", Some(false)) | ("ssldisabled", Some(true)) => Meaning::Relaxes(Mode::Disabled),
+        ("ssldisabled" | "disablesslhostnameverification", Some(false)) => Meaning::Neutral,
         // Drivers disagree on whether `ssl=true` verifies the server, so assume that it does.
         ("ssl", Some(true)) => Meaning::Enables,
         ("ssl", _) if value.trim_start().starts_with('{') => read_node_options(value),
         // The only named profile of Node's mysql2.
         ("ssl", _) if word == "amazonrds" => Meaning::Demands(Mode::VerifyIdentity),
         ("ssl" | "tls" | "sslmode" | "tlsmode", _) => match word.as_str() {
-            "skipverify" | "noverify" | "insecure" => Meaning::Relaxes(Mode::Required),
+            "skipverify" | "noverify" | "insecure" => Meaning::EncryptsUnverified,
             _ => Mode::parse(&word).map_or(Meaning::Unsupported, Meaning::ForeignMode),
         },
 
         ("sslaccept", _) if word == "strict" => Meaning::Demands(Mode::VerifyIdentity),
-        ("sslaccept", _) if word == "acceptinvalidcerts" => Meaning::Relaxes(Mode::Required),
-        ("requiressl", Some(true)) => Meaning::Demands(Mode::Required),
+        ("sslaccept", _) if word == "acceptinvalidcerts" => Meaning::EncryptsUnverified,
         ("disablesslhostnameverification", Some(true)) => Meaning::Relaxes(Mode::VerifyCa),
         _ => read_verification(key, &word).unwrap_or_else(|| read_unknown(name, &word)),
     }
@@ -280,7 +298,7 @@ fn read_node_options(json: &str) -> Meaning {
     };
 
     if is_off("rejectUnauthorized") {
-        Meaning::Relaxes(Mode::Required)
+        Meaning::EncryptsUnverified
     } else if !options.iter().all(is_supported) {
         Meaning::Unsupported
     } else if is_off("verifyIdentity") {
@@ -293,7 +311,7 @@ fn read_node_options(json: &str) -> Meaning {
 }
 
 /// Reads a parameter without a rule of its own. Drivers have many switches that turn TLS or one of its checks off, so
-/// these are recognised by their form, such as `requireSSL=false` and `ssl_disabled=true`.
+/// these are recognised by their form, such as `requireSSL=false` and `tls-skip-verify`.
 fn read_unknown(name: &str, word: &str) -> Meaning {
     if !is_tls_name(name) {
         return Meaning::Neutral;

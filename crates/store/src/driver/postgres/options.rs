@@ -15,7 +15,7 @@ use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use url::Url;
 
 use super::connection::tcp_host;
-use crate::driver::encryption::Encryption;
+use crate::driver::encryption::{Encryption, is_public_host};
 
 /// How many names at the start of [`Options::PARAMETERS`] are passed on to sqlx.
 const SQLX_PARAMETER_COUNT: usize = 8;
@@ -54,7 +54,7 @@ impl Options {
     pub const PARAMETERS: &[&str] = &[
         "host", "port", "user", "dbname", "options", "application_name", "sslcert", "sslkey",
         "password", "sslmode", "ssl", "sslrootcert", "channel_binding", "connect_timeout", "schema", "currentSchema",
-        "pgbouncer", "sslaccept", "sslnegotiation", "gssencmode",
+        "pgbouncer", "sslaccept", "sslnegotiation", "gssencmode", "ssl-mode", "requiressl",
         // These configure the application's own client, and have no effect here.
         "connection_limit", "pool_timeout", "socket_timeout", "statement_cache_size", "target_session_attrs",
         "uselibpqcompat", "serverVersion", "charset", "supa",
@@ -121,7 +121,9 @@ impl Options {
 
         // Decide the TLS mode.
         let authority = take(&["sslrootcert"]);
-        let stated_mode = take(&["sslmode"]);
+        // `ssl-mode` is sqlx's spelling, and `requiressl` is libpq's old one.
+        let old_mode = take(&["requiressl"]).filter(|value| value == "1").map(|_| "require".to_owned());
+        let stated_mode = take(&["ssl-mode", "sslmode"]).or(old_mode);
         let mut mode =
             self.ssl_mode(stated_mode.as_deref(), take(&["ssl"]).as_deref(), authority.as_deref())?;
         // sqlx has no channel binding. Its purpose is to rule out a man in the middle, and so does a verified
@@ -154,12 +156,23 @@ impl Options {
             return Err(malformed());
         }
 
-        // sqlx has read `PGSSLMODE` and `PGSSLROOTCERT`, but does not let the authority raise the mode.
-        let mut mode = mode.unwrap_or(address.get_ssl_mode());
+        // Without a stated mode, verify a public host, and any host for which an authority is named.
+        let names_authority = authority.is_some() || self.certificate_authority.is_some();
+        let is_verified = tcp_host(&address).is_some_and(|host| names_authority || is_public_host(host));
+        let default_mode = if is_verified { PgSslMode::VerifyFull } else { PgSslMode::Prefer };
+        let mut mode = mode.or_else(|| env::var("PGSSLMODE").ok()?.parse().ok()).unwrap_or(default_mode);
+
+        // sqlx has read `PGSSLROOTCERT`, but does not let the authority raise the mode.
         let default_authority = env::var("PGSSLROOTCERT").ok();
         let may_raise = self.encryption == Encryption::AsUrl && stated_mode.as_deref() != Some("no-verify");
         if may_raise && tcp_host(&address).is_some() {
             mode = raise_for_authority(mode, authority.as_deref().or(default_authority.as_deref()));
+        }
+
+        // sqlx would also accept the system's authorities, for any name.
+        let has_authority = names_authority || default_authority.as_ref().is_some_and(|it| !it.is_empty());
+        if has_authority && matches!(mode, PgSslMode::VerifyCa) {
+            mode = PgSslMode::VerifyFull;
         }
 
         // `system` asks for the system's authorities, and names no file.

@@ -76,7 +76,7 @@ async fn the_tls_parameters_of_other_drivers_are_applied_or_rejected() {
     assert_ne!(connect("tls=false").await.unwrap(), "");
 }
 
-/// Existing insecure configurations must still connect, but get a finding.
+/// An insecure connection to a host that is not public is made, but gets a finding.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and MariaDB"]
 async fn an_insecure_connection_is_reported_until_the_server_is_verified() {
