@@ -152,6 +152,9 @@ sections! {
         /// PostgreSQL: set it behind a pooler in transaction mode that does not support prepared statements,
         /// such as PgBouncer without `max_prepared_statements`.
         pub pooled: bool,
+        /// States that all producers write to one node of a Galera cluster, or to one TiDB server. On those engines, a relay
+        /// [needs it to keep an order](../behaviour/order.md#clusters).
+        pub single_writer: bool,
         /// `"verified"` encrypts connections and verifies the server's certificate and name. `"off"` disables
         /// encryption on purpose. Default: as the URL says, or else
         /// [verified for a public host](../operations/security.md#tls).

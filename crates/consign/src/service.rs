@@ -67,6 +67,7 @@ pub struct Consign<DB: Supported> {
     payload_bytes_max: Option<u64>,
     filter: SharedFilter,
     exclusive: bool,
+    is_single_writer: bool,
     source: Option<SourceTable>,
     periods: RetentionPeriods,
     subscriptions: Subscriptions,
@@ -113,6 +114,9 @@ pub enum StartError {
          `Consign::exclusive` or `Consign::append_only`"
     )]
     Exclusive,
+    /// The relay is set to keep an order that the database's engine breaks.
+    #[error("{0}")]
+    Engine(String),
     /// The broker URL is invalid.
     #[cfg(feature = "rabbitmq")]
     #[error(transparent)]
@@ -167,6 +171,7 @@ impl<DB: Supported> Consign<DB> {
             payload_bytes_max: None,
             filter: SharedFilter::default(),
             exclusive: false,
+            is_single_writer: false,
             source: None,
             periods: RetentionPeriods::default(),
             subscriptions: Vec::new(),
@@ -274,6 +279,12 @@ impl<DB: Supported> Consign<DB> {
     pub fn exclusive(mut self) -> Self {
         self.exclusive = true;
         self
+    }
+
+    /// States that all producers write to one node of a Galera cluster, or to one TiDB server. Without this,
+    /// [`start`](Self::start) fails on those engines if the relay is to keep an order, because each node numbers rows by itself.
+    pub fn single_writer(self) -> Self {
+        Self { is_single_writer: true, ..self }
     }
 
     /// Also publishes the application's own outbox `table`, without changing its definition. One instance of the
@@ -459,6 +470,7 @@ impl<DB: Supported> Consign<DB> {
         let mut options = RelayOptions::new(&self.name, &self.name, mode, settings);
         options.retention = self.periods;
         options.payload_bytes_max = self.payload_bytes_max;
+        options.is_single_writer = self.is_single_writer;
         options
     }
 

@@ -22,6 +22,7 @@ mod bindings;
 mod brokers;
 mod browser;
 mod clock;
+mod clusters;
 mod commands;
 mod connections;
 mod constraints;

@@ -120,6 +120,7 @@ pub fn relay_options(config: &Config, outbox: &OutboxConfig) -> RelayOptions {
     // The outboxes of one database share the attempt log, so only the first purges it.
     options.purges_attempts = first_in_database.is_some_and(|first| first.name == outbox.name);
     options.payload_bytes_max = outbox.payload_bytes_max;
+    options.is_single_writer = config.store.is_single_writer;
     options
 }
 

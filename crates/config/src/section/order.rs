@@ -5,9 +5,9 @@
 
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
-use consign_store::SourceTable;
 
-use crate::{At, Config, OutboxConfig};
+use crate::parts::service::relay_options;
+use crate::{At, Config};
 
 /// How the relays keep the order of an aggregate's events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,12 +26,7 @@ impl OrderPromise {
         if config.relay.settings.order != Order::Competing {
             return Some(Self::OneAtATime);
         }
-        let has_order = |table: &SourceTable| {
-            table.sequence.is_some() && (table.has_aggregate_id || table.expression("aggregate_id").is_some())
-        };
-        // `append_only` holds any source table, which always has a leader. Other outboxes need exclusive mode.
-        let is_in_sequence =
-            |outbox: &OutboxConfig| outbox.append_only.as_ref().map_or(config.relay.exclusive, has_order);
+        let is_in_sequence = |outbox| relay_options(config, outbox).promises_order();
         config.outboxes.iter().any(is_in_sequence).then_some(Self::InSequence)
     }
 

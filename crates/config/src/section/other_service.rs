@@ -97,6 +97,7 @@ pub fn read_other_services(
             tls: tls.clone(),
             connections: 2,
             server_connections,
+            is_single_writer: false,
         });
         (name, Neighbour { config: config.map(|file| checker.path(&file)), store })
     });

@@ -22,12 +22,13 @@ pub const INBOX_COLUMNS: [&str; 7] = [
 ];
 
 /// The keys of `[store]` that do not apply to SQLite.
-const SERVER_KEYS: [&str; 9] = [
+const SERVER_KEYS: [&str; 10] = [
     "password_file",
     "aws_iam_region",
     "time_zone",
     "schema",
     "pooled",
+    "single_writer",
     "tls",
     "tls_ca_file",
     "tls_client_cert_file",
@@ -47,6 +48,8 @@ pub struct StoreConfig {
     pub connections: u32,
     /// The most connections of a process to one server, if outboxes have their own databases.
     pub server_connections: u32,
+    /// Whether all writes go to one node of a cluster. It also applies to outboxes in other databases.
+    pub is_single_writer: bool,
 }
 
 /// The table of deduplication records.
@@ -85,11 +88,18 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
     };
     let connections = checker.within("store.connections", raw.connections, 1..=1000);
     let server_connections = checker.within("store.server_connections", raw.server_connections, 2..=10_000);
+    let is_single_writer = raw.single_writer;
     let url = checker.required("store.url", raw.url.take(), EXAMPLE)?;
     if let Some(path) = checker.sqlite_path(&url) {
         checker.forbid("store", &SERVER_KEYS, "does not apply to sqlite: remove it");
         let database = sqlite_file(checker, "store.url", &path)?;
-        return Some(StoreConfig { database, tls: Tls::AsUrl, connections, server_connections });
+        return Some(StoreConfig {
+            database,
+            tls: Tls::AsUrl,
+            connections,
+            server_connections,
+            is_single_writer,
+        });
     }
     let tls = server::read_tls(checker, &mut raw);
     let mut database = server(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
@@ -97,7 +107,7 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
     if let (Some(region), Some(url)) = (raw.aws_iam_region, database.server_url_mut()) {
         crate::connection::iam::log_in_to_rds(checker, "store", url, &tls, region);
     }
-    Some(StoreConfig { database, tls, connections, server_connections })
+    Some(StoreConfig { database, tls, connections, server_connections, is_single_writer })
 }
 
 /// Resolves the path of a `sqlite:` URL.

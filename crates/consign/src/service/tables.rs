@@ -33,6 +33,11 @@ impl ServiceTables {
         consumes: bool,
     ) -> Result<OpenedTables<DB>, StartError> {
         let store = DB::Backend::beside(pool).await.map_err(StartError::Store)?;
+        let database: Database = store.clone().into();
+        if let Some(finding) = relay.engine_finding(&database).await.map_err(StartError::Store)? {
+            return Err(StartError::Engine(format!("{}: {}", finding.text, finding.fix)));
+        }
+
         if self.creates {
             let schema = with_exact_payload(relay.schema(
                 store.clone().into(),
@@ -55,7 +60,6 @@ impl ServiceTables {
             outbox.table().open_effects("", Duration::ZERO, 0).await.map_err(to_start_error)?;
         }
 
-        let database: Database = store.clone().into();
         database.warn_of_exposure();
 
         if !consumes {

@@ -75,6 +75,8 @@ pub(crate) struct Definition {
     pub(crate) returns_ids: bool,
     /// Whether `Database::read` and `Purpose::Autocommit` can also write. Each statement then commits by itself.
     pub(crate) autocommits: bool,
+    /// Whether the server can be a node of a Galera cluster.
+    pub(crate) has_galera: bool,
     /// Whether a read without locks can tell that a row is not locked; see `@may_be_locked`.
     pub(crate) shows_row_locks: bool,
     /// Whether an UPDATE also locks the rows that its subqueries read.

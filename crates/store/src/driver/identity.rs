@@ -1,7 +1,7 @@
 //! Reads a database server's product name and connection limit, and whether it is read-only.
 //!
 //! Distributed engines such as TiDB speak the protocol of MySQL or PostgreSQL, but may lock rows differently.
-//! They are recognized by their version string.
+//! They are recognized by their version string. On some of them, and on Galera, a later INSERT can get a lower `sequence`.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -20,6 +20,9 @@ const DISTRIBUTED_ENGINES: [(&str, &str); 6] = [
     ("-yb-", "YugabyteDB"),
     (" citus", "Citus"),
 ];
+
+/// MySQL's statement that shows whether the server is a node of Galera, which its version string does not say.
+const GALERA_SWITCH: &str = "SHOW VARIABLES LIKE 'wsrep_on'";
 
 /// The facts about a server that do not depend on the database.
 #[derive(Clone, Debug)]
@@ -44,10 +47,14 @@ impl ServerIdentity {
         Ok(database.list(select, decode).await?.pop())
     }
 
+    fn engine(&self) -> Option<&'static str> {
+        let product = self.product.to_lowercase();
+        DISTRIBUTED_ENGINES.into_iter().find(|(sign, _)| product.contains(sign)).map(|(_, engine)| engine)
+    }
+
     /// Warns if the server is a distributed SQL engine.
     pub fn engine_finding(&self, subject: &str) -> Option<Finding> {
-        let product = self.product.to_lowercase();
-        let (_, engine) = DISTRIBUTED_ENGINES.into_iter().find(|(sign, _)| product.contains(sign))?;
+        let engine = self.engine()?;
         Some(Finding::warning(
             "server-untested",
             subject,
@@ -58,6 +65,52 @@ impl ServerIdentity {
             "keep the outbox in a supported database, or test crashes and concurrent relays on this engine yourself",
         ))
     }
+}
+
+/// Returns an error finding if the server numbers rows out of order, so that no relay can keep the order of an aggregate.
+/// `is_single_writer` is the operator's statement that all writes go to one node.
+pub async fn order_finding(
+    database: &Database,
+    is_single_writer: bool,
+) -> Result<Option<Finding>, StoreError> {
+    let Some(identity) = ServerIdentity::read(database).await? else { return Ok(None) };
+    // YugabyteDB caches numbers in each connection, so one node does not help.
+    let (engine, is_ordered_on_one_node) = match identity.engine() {
+        Some(engine @ "TiDB") => (engine, true),
+        Some(engine @ ("YugabyteDB" | "CockroachDB")) => (engine, false),
+        None if is_galera(database).await? => ("a node of a Galera cluster", true),
+        _ => return Ok(None),
+    };
+    if is_ordered_on_one_node && is_single_writer {
+        return Ok(None);
+    }
+
+    let keep_order = if is_ordered_on_one_node {
+        "send all writes to one node, and state that with single_writer = true in [store] (in a worker: \
+         CONSIGN__STORE__SINGLE_WRITER=true; in Rust: `Consign::single_writer`)"
+    } else {
+        "keep the outbox in a supported database"
+    };
+    Ok(Some(Finding::error(
+        "server-reorders",
+        "server",
+        format!(
+            "the relay is set to keep the order of each aggregate, but the server is {engine}, where a later event can get a \
+             lower sequence number"
+        ),
+        format!(
+            "{keep_order}; or give up the order: turn ordered and exclusive mode off, and remove columns.sequence from a source \
+             table"
+        ),
+    )))
+}
+
+async fn is_galera(database: &Database) -> Result<bool, StoreError> {
+    if !database.dialect().has_galera {
+        return Ok(false);
+    }
+    let show = query(&Sql::written(database.dialect(), GALERA_SWITCH)).once();
+    Ok(database.list(show, |row| row.get::<String>("Value")).await? == ["ON"])
 }
 
 /// Returns whether the server or the whole database is read-only. A read-only account or session does not count, and

@@ -55,6 +55,7 @@ static DEFINITION: Definition = Definition {
     rejects_unstorable: false,
     returns_ids: false,
     autocommits: true,
+    has_galera: true,
     shows_row_locks: false,
     locks_subqueries: true,
     // A DELETE is slower than a publish, so in a backlog the relay lists sent rows and deletes them later.

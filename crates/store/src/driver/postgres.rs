@@ -57,6 +57,7 @@ static DEFINITION: Definition = Definition {
     rejects_unstorable: true,
     returns_ids: true,
     autocommits: false,
+    has_galera: false,
     shows_row_locks: true,
     locks_subqueries: false,
     receipts: false,

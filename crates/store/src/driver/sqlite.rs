@@ -50,6 +50,7 @@ static DEFINITION: Definition = Definition {
     rejects_unstorable: false,
     returns_ids: false,
     autocommits: false,
+    has_galera: false,
     shows_row_locks: false,
     locks_subqueries: true,
     receipts: false,

@@ -301,7 +301,7 @@ async fn check_until_usable(
             }
             Err(error) if last_logged.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) => {
                 last_logged = Some(Instant::now());
-                let is_unavailable = consign::opening::is_unavailable(&error);
+                let is_unavailable = consign::opening::is_unavailable(&*error);
                 let reason = if is_unavailable {
                     "cannot start while its database is unavailable"
                 } else {

@@ -12,7 +12,7 @@ use consign_store::mapping::Identifier;
 use consign_store::order::OrderStatus;
 use futures_util::future::join_all;
 
-use super::{Store, debezium, effects, for_each_outbox, order_settings, transactions};
+use super::{Store, debezium, effects, for_each_outbox, order_settings, relay_options, transactions};
 use crate::{Config, OutboxConfig};
 
 /// A finding, with the name of the outbox that it is about.
@@ -71,6 +71,7 @@ impl Store {
         }
 
         let store = self.outbox(outbox)?;
+        findings.extend(relay_options(config, outbox).engine_finding(store.database()).await?);
         findings.extend(store.findings().await?);
         if let Some(table) = &outbox.append_only {
             findings.extend(store.append_only_findings(table).await?);

@@ -1,6 +1,6 @@
 //! Opens outboxes for their relays, and checks their tables.
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use consign::opening::is_unavailable;
 use consign::partitions::RelayOutbox;
 use consign_core::finding::Finding;
@@ -30,7 +30,12 @@ impl Store {
             let (name, opened, checked) = checked?;
             let opened = match checked {
                 Ok(opened) => opened,
-                Err(error @ (StoreError::Unavailable(_) | StoreError::Contended(_))) => {
+                Err(error)
+                    if matches!(
+                        error.downcast_ref(),
+                        Some(StoreError::Unavailable(_) | StoreError::Contended(_))
+                    ) =>
+                {
                     unavailable.push((name, error));
                     opened
                 }
@@ -60,12 +65,16 @@ pub fn open_relayed(store: &Store, config: &Config, outbox: &OutboxConfig) -> an
     Ok(relay_options(config, outbox).open_outbox(store.database_of(outbox), outbox_mapping(outbox)?))
 }
 
-/// Checks the tables of an outbox. Its relay must not start before this has succeeded.
+/// Checks the engine and the tables of an outbox. Its relay must not start before this has succeeded.
 pub async fn check_relayed(
     config: &Config,
     outbox: &OutboxConfig,
     opened: RelayOutbox,
-) -> Result<RelayOutbox, StoreError> {
+) -> anyhow::Result<RelayOutbox> {
+    if let Some(finding) = relay_options(config, outbox).engine_finding(opened.table().database()).await? {
+        bail!("{}: {}", finding.text, finding.fix);
+    }
+
     // This query fails if the tables of HTTP calls are missing. Its counts are not needed.
     effects::open(config, opened.table()).await?;
     if config.has_effects() {
@@ -79,15 +88,14 @@ pub async fn check_relayed(
             tracing::warn!(outbox = outbox.name, subject, fix, "{text}");
         }
     }
-    opened.check_schema().await
+    Ok(opened.check_schema().await?)
 }
 
 /// Returns the outbox that passes its check first. If none does, the error is that of an unavailable database if there
 /// is one, because that outbox may still recover.
 pub async fn first_usable_outbox(store: &Store, config: &Config) -> anyhow::Result<(String, RelayOutbox)> {
     let checks = config.outboxes.iter().enumerate().map(async |(place, outbox)| {
-        let checking =
-            async { anyhow::Ok(check_relayed(config, outbox, open_relayed(store, config, outbox)?).await?) };
+        let checking = async { check_relayed(config, outbox, open_relayed(store, config, outbox)?).await };
         (place, &outbox.name, checking.await)
     });
     let mut checks: FuturesUnordered<_> = checks.collect();

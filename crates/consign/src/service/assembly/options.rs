@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
 use consign_core::relay::{Order, RelaySettings};
+use consign_store::driver::identity;
 use consign_store::mapping::OutboxMapping;
 use consign_store::retention::{AttemptLog, Keeping, OnSent};
 use consign_store::{Backend, Database, Outbox, PayloadColumn, Schema, SourceTable};
@@ -63,6 +66,8 @@ pub struct RelayOptions {
     pub purges_attempts: bool,
     /// An event with a larger payload is marked DEAD without reading the payload.
     pub payload_bytes_max: Option<u64>,
+    /// Whether the operator states that all writes go to one node of the database's cluster.
+    pub is_single_writer: bool,
 }
 
 impl RelayOptions {
@@ -85,7 +90,28 @@ impl RelayOptions {
             retention: RetentionPeriods::default(),
             purges_attempts: true,
             payload_bytes_max: None,
+            is_single_writer: false,
         }
+    }
+
+    /// Returns whether the relay publishes the events of each aggregate in order.
+    pub fn promises_order(&self) -> bool {
+        match &self.mode {
+            RelayMode::Competing => false,
+            RelayMode::Ordered | RelayMode::Exclusive => true,
+            RelayMode::Source(table) => {
+                let has_aggregates = table.has_aggregate_id || table.expression("aggregate_id").is_some();
+                self.settings.order != Order::Competing || table.sequence.is_some() && has_aggregates
+            }
+        }
+    }
+
+    /// Returns an error finding if the relay promises an order that the engine of `database` breaks.
+    pub async fn engine_finding(&self, database: &Database) -> Result<Option<Finding>, StoreError> {
+        if !self.promises_order() {
+            return Ok(None);
+        }
+        identity::order_finding(database, self.is_single_writer).await
     }
 
     /// Returns what the outbox retains about finished publishes.
