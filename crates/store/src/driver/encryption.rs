@@ -212,8 +212,10 @@ mod tests {
             assert_eq!(severity(&format!("mysql://u@{host}/x"), false), None, "{host}");
         }
         for host in ["10.0.0.7", "[fe80::1]", "db", "localhost.example", "0.0.0.0"] {
-            assert_eq!(severity(&format!("mysql://u@{host}/x"), false), Some(Severity::Error), "{host}");
+            let url = format!("mysql://u@{host}/x?ssl-mode=preferred");
+            assert_eq!(severity(&url, false), Some(Severity::Error), "{host}");
         }
+        assert_eq!(severity("mysql://u@db/x", false), Some(Severity::Error));
         let with = |mode: &str| severity(&format!("mysql://u@db/x?ssl-mode={mode}"), false);
         assert_eq!(with("disabled"), Some(Severity::Error));
         assert_eq!(with("required"), Some(Severity::Error));
