@@ -61,6 +61,20 @@ class Database:
             for statement in statements:
                 connection.execute(text(statement))
 
+    def open_to_http_api(self, schema: str) -> None:
+        """Gives each new table of a PostgreSQL schema to the role web_anon, which all tests share."""
+        self.execute(
+            "DO $$ BEGIN CREATE ROLE web_anon; "
+            "EXCEPTION WHEN duplicate_object OR unique_violation THEN NULL; END $$",
+            f"CREATE SCHEMA IF NOT EXISTS {schema}",
+            f"GRANT USAGE ON SCHEMA {schema} TO web_anon",
+            f"ALTER DEFAULT PRIVILEGES IN SCHEMA {schema} GRANT ALL ON TABLES TO web_anon",
+        )
+
+    def tables_open_to_http_api(self) -> set[str]:
+        sql = "SELECT table_name FROM information_schema.table_privileges WHERE grantee = 'web_anon'"
+        return {table for (table,) in self.rows(sql)}
+
     @contextmanager
     def read_only(self) -> Iterator[None]:
         """On PostgreSQL, only the sessions that start inside the block are read-only."""

@@ -118,6 +118,16 @@ def test_migrate_creates_the_tables_of_the_binary(project: Project) -> None:
     assert {row for row in read_layout(project.database) if row[0] in tables} == expected
 
 
+def test_migrate_closes_only_its_new_tables_to_an_http_api(project: Project) -> None:
+    project.database.open_to_http_api("consign")
+    project.database.execute("CREATE TABLE consign.consign_pause (subject TEXT)")
+
+    project.manage("migrate", CONSIGN_SCHEMA="consign")
+
+    assert project.outbox_schemas() == ["consign"]
+    assert project.database.tables_open_to_http_api() == {"consign_pause"}
+
+
 def test_makemigrations_finds_no_change_and_reversing_drops_nothing(project: Project) -> None:
     project.manage("migrate")
     project.manage("makemigrations", "--check", "--dry-run")

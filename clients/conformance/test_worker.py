@@ -477,6 +477,20 @@ def test_operators_commands_see_the_workers_events(site: Site) -> None:
     assert " dead " in advice and "`consign dead" not in advice and "--config" not in advice
 
 
+@pytest.mark.only_worker(database="postgres")
+def test_worker_closes_its_new_tables_to_an_http_api_and_refuses_open_ones(empty_site: Site) -> None:
+    site = empty_site
+    site.database.open_to_http_api("consign")
+
+    site.run_until_idle(create_tables=True)
+    assert site.database.tables_open_to_http_api() == set()
+
+    site.database.execute("GRANT INSERT ON consign.outbox_event TO web_anon")
+    site.emit()
+    assert "REVOKE ALL ON consign.outbox_event FROM web_anon" in site.run_until_idle(code=1).output
+    assert site.effects() == []
+
+
 def test_dashboard_shows_the_workers_events(site: Site) -> None:
     with reserved_port() as port:
         dashboard = site.start("dashboard", "--listen", f"127.0.0.1:{port}")

@@ -11,7 +11,7 @@
 //! | `mutable_columns` | columns that change by themselves on UPDATE |
 //! | `names` | table names with a dot |
 
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
@@ -21,6 +21,7 @@ use crate::driver::dialect::Dialect;
 use crate::driver::session::{Query, Row, Session};
 use crate::driver::unit::UnitError;
 use crate::flag::{Flag, enabled_flags};
+use crate::sql::{self, CHECK_GRANTS};
 use crate::table::mapping::{Identifier, OUTBOX_CONTENT, OutboxMapping};
 
 pub(crate) mod duplicate_ids;
@@ -41,13 +42,44 @@ impl Database {
         self.read(|session| async move { session.storage(&table, false).await }.boxed()).await
     }
 
-    /// Warns if everyone, or the role of a public API, has access to these tables or to consign's own.
+    /// Reports if everyone, or the role of an HTTP API, has access to these tables or to consign's own.
     pub async fn grant_findings(&self, tables: Vec<Identifier>) -> Result<Vec<Finding>, StoreError> {
-        match self.read(|session| async move { session.grants(&tables).await }.boxed()).await {
+        match self.read_grants(tables).await {
             // The findings of the tables report a schema that this account may not use.
             Err(StoreError::Schema(_)) => Ok(Vec::new()),
             findings => findings,
         }
+    }
+
+    /// Fails if the role of an HTTP API has access to these tables or to consign's own, or if the database is
+    /// unavailable. Any other failure of the check is only logged, because it shows nothing about the tables.
+    pub async fn reject_open_tables(&self, tables: Vec<Identifier>) -> Result<(), StoreError> {
+        let findings = match self.read_grants(tables).await {
+            Ok(findings) => findings,
+            Err(error @ StoreError::Unavailable(_)) => return Err(error),
+            Err(error) => {
+                tracing::warn!(%error, "cannot check whether the tables are open to an HTTP API; run `consign doctor`");
+                return Ok(());
+            }
+        };
+
+        match findings.into_iter().find(|finding| finding.severity == Severity::Error) {
+            Some(Finding { subject, text, fix, .. }) => {
+                Err(StoreError::Schema(format!("because of {subject}, {text}: {fix}")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    async fn read_grants(&self, mut tables: Vec<Identifier>) -> Result<Vec<Finding>, StoreError> {
+        if self.dialect().template(CHECK_GRANTS).is_empty() {
+            return Ok(Vec::new());
+        }
+
+        // The prefix alone would also match an application's table, such as `consign_orders`.
+        let created = sql::ALL.iter().filter_map(|file| file.0.strip_prefix("create_"));
+        tables.extend(created.filter(|table| table.starts_with("consign_")).flat_map(Identifier::table));
+        self.read(|session| async move { session.grants(&tables).await }.boxed()).await
     }
 }
 

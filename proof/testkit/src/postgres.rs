@@ -146,3 +146,14 @@ impl Drop for TestDatabase {
         });
     }
 }
+
+/// Gives every new table and sequence of the schema `public` to the role `web_anon`, as a host with an HTTP API does.
+/// All tests share that role, so it stays.
+pub const OPEN_TO_HTTP_API: &str = "
+    DO $$ BEGIN CREATE ROLE web_anon; EXCEPTION WHEN duplicate_object OR unique_violation THEN NULL; END $$;
+    ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO web_anon;
+    ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON SEQUENCES TO web_anon;";
+
+/// Lists the tables and sequences that `web_anon` can read or change.
+pub const OPEN_RELATIONS: &str = "SELECT relname::text FROM pg_class WHERE relnamespace = to_regnamespace('public')
+    AND relkind IN ('r', 'S') AND has_table_privilege('web_anon', oid, 'SELECT, INSERT, UPDATE, DELETE') ORDER BY 1";

@@ -39,6 +39,7 @@ mod frozen_leader;
 mod grants;
 mod harness;
 mod history;
+mod http_api_roles;
 mod init;
 mod interop;
 #[cfg(feature = "kafka")]

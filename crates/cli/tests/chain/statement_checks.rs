@@ -181,11 +181,12 @@ async fn a_type_whose_operators_are_outside_the_search_path_is_reported() {
 async fn migrate_and_doctor_report_tables_that_every_role_may_use() {
     let deployment = Deployment::on_postgres_and_embedded().await;
     assert_eq!(doctor_finding(&deployment.config, "table-exposed"), None);
-    deployment.run("ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO PUBLIC; DROP TABLE outbox_event").await;
+    deployment.run("GRANT ALL ON outbox_event TO PUBLIC").await;
 
+    // The severity depends on whether another test has given the server the role of an HTTP API.
     run_command(&["migrate"], &deployment.config)
-        .assert_stderr(0, &["warning", "outbox_event", "[table-exposed]"]);
-    deployment.run(fix(&deployment, "table-exposed").split_once("or: ").unwrap().1).await;
+        .assert_stderr(0, &["PUBLIC", "outbox_event", "[table-exposed]"]);
+    deployment.run(fix(&deployment, "table-exposed").rsplit_once(": ").unwrap().1).await;
 
     assert_eq!(doctor_finding(&deployment.config, "table-exposed"), None);
 }

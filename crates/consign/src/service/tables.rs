@@ -60,6 +60,8 @@ impl ServiceTables {
             outbox.table().open_effects("", Duration::ZERO, 0).await.map_err(to_start_error)?;
         }
 
+        let tables = vec![self.outbox.table().clone(), self.markers.table().clone()];
+        database.reject_open_tables(tables).await.map_err(StartError::Store)?;
         database.warn_of_exposure();
 
         if !consumes {

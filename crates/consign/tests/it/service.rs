@@ -380,6 +380,24 @@ async fn a_scenario_retries_early_events_and_reports_what_still_fails() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
+async fn a_service_closes_its_new_tables_to_an_http_api_and_refuses_open_ones() {
+    use consign_testkit::postgres::{OPEN_RELATIONS, OPEN_TO_HTTP_API, TestDatabase};
+
+    let database = TestDatabase::new().await;
+    let folder = tempfile::tempdir().unwrap();
+    database.run(OPEN_TO_HTTP_API).await;
+    let consign = || Consign::new(&database.pool).create_tables().embedded(folder.path().join("queue.db"));
+
+    within(consign().start().await.unwrap().drain()).await;
+    assert_eq!(database.lines(OPEN_RELATIONS).await, [""; 0]);
+
+    database.run("GRANT INSERT ON outbox_event TO web_anon").await;
+    let refusal = consign().start().await.map(drop).unwrap_err().to_string();
+    assert!(refusal.ends_with("REVOKE ALL ON public.outbox_event FROM web_anon"), "{refusal}");
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn an_exclusive_service_on_postgres_takes_the_leader_lease() {
     async fn award(tx: &mut Transaction<'_, Postgres>, paid: &Paid) -> Result<(), HandlerError> {
         sqlx::query("INSERT INTO award VALUES ($1)").bind(paid.amount).execute(&mut **tx).await?;

@@ -48,7 +48,7 @@ pub(crate) trait Checks {
         async { Ok(Vec::new()) }.boxed()
     }
 
-    /// Checks who else has access to these tables and to consign's own.
+    /// Checks who else has access to these tables.
     fn grants<'a>(&'a mut self, _: &'a [Identifier]) -> Pending<'a, Vec<Finding>> {
         async { Ok(Vec::new()) }.boxed()
     }

@@ -6,8 +6,10 @@
 
 use consign_core::ports::StoreError;
 
+use crate::driver::dialect::Dialect;
 use crate::driver::session::Session;
 use crate::driver::unit::{Pending, UnitError};
+use crate::sql::CLOSE_TABLES;
 
 /// The plan of a migration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -92,6 +94,18 @@ pub(crate) async fn run(
         statements.push(session.run_step(statement, rebuilds).await?);
     }
     Ok(statements)
+}
+
+/// Returns the statement that closes new tables, whose names are `quoted`, to the roles of an HTTP API. Returns `None`
+/// if there is no table, or if the dialect has no such roles.
+pub(crate) fn closing_statement(dialect: Dialect, quoted: &[String]) -> Option<String> {
+    let literal = |text: &str| format!("'{}'", text.replace('\'', "''"));
+    let body = dialect.rendering().render(dialect.template(CLOSE_TABLES));
+    let tables: Vec<String> = quoted.iter().map(|table| format!("        {}", literal(table))).collect();
+
+    // Some migration tools would split a body in dollar quotes at its semicolons.
+    let statement = format!("DO {}", literal(&body.replace("{tables}", &tables.join(",\n"))));
+    (!body.is_empty() && !tables.is_empty()).then_some(statement)
 }
 
 pub(crate) fn rebuild_not_allowed(rebuild: &str) -> UnitError {

@@ -14,6 +14,7 @@ use consign_core::ports::StoreError;
 use super::render;
 use crate::driver::dialect::Dialect;
 use crate::driver::dialect_named;
+use crate::driver::migration::closing_statement;
 use crate::flag::{Flag, enabled_flags};
 use crate::outbox::prepared::PADDING_COLUMN;
 use crate::outbox::relay::attempts::INLINE_COLUMNS;
@@ -115,14 +116,16 @@ impl Script {
         let schema = self.schema.iter().filter(|_| from == 0);
         let schema =
             schema.map(|name| format!("CREATE SCHEMA IF NOT EXISTS {}", name.quoted(self.dialect.quote)));
-        let created = TABLES
-            .iter()
-            .filter(|(added, table, _)| {
-                let is_added_in_4 = self.dialect.locks_all && ADDED_TO_FILES_IN_4.contains(table);
-                from < if is_added_in_4 { 4 } else { *added }
-            })
-            .map(|(_, table, file)| self.create(table, *file));
-        let scripts: Vec<String> = schema.chain(self.upgrades(from)).chain(created).collect();
+        let new_tables = TABLES.iter().filter(|(added, table, file)| {
+            let is_added_in_4 = self.dialect.locks_all && ADDED_TO_FILES_IN_4.contains(table);
+            !self.dialect.template(*file).is_empty() && from < if is_added_in_4 { 4 } else { *added }
+        });
+        let created = new_tables.clone().map(|(_, table, file)| self.create(table, *file));
+        let quoted: Vec<String> =
+            new_tables.map(|(_, table, _)| self.qualified(table).quoted(self.dialect.quote)).collect();
+        let closing = closing_statement(self.dialect, &quoted);
+
+        let scripts: Vec<String> = schema.chain(self.upgrades(from)).chain(created).chain(closing).collect();
         let statements = scripts.iter().flat_map(|script| script.split(";\n")).map(str::trim);
         // An ALTER that ends with its algorithm has no changes.
         let has_effect =
@@ -220,6 +223,10 @@ impl Script {
 
     /// Replaces the name `written` in a file with `table` in the script's schema.
     fn names(&self, written: &'static str, table: &str) -> Names {
-        Names::from([(written, Identifier::joined(self.schema.as_ref().map(Identifier::as_str), table))])
+        Names::from([(written, self.qualified(table))])
+    }
+
+    fn qualified(&self, table: &str) -> Identifier {
+        Identifier::joined(self.schema.as_ref().map(Identifier::as_str), table)
     }
 }

@@ -85,6 +85,8 @@ def create_tables(connection: BaseDatabaseWrapper) -> None:
         for table, statement in _read_statements(connection):
             if table not in existing:
                 cursor.execute(statement.replace('"consign".', f'"{schema}".'))
+        if schema:
+            cursor.execute(_read_closing_statement(existing).replace('"consign".', f'"{schema}".'))
 
 
 def empty_tables(connection: BaseDatabaseWrapper) -> None:
@@ -145,6 +147,14 @@ def _read_statements(connection: BaseDatabaseWrapper) -> list[tuple[str, str]]:
         dialect = "mariadb" if getattr(connection, "mysql_is_mariadb", False) else "mysql"
     statements = (files(APP) / "sql" / f"{dialect}.sql").read_text().split(";\n")
     return [(found[1], statement) for statement in statements if (found := _TABLE.search(statement))]
+
+
+def _read_closing_statement(existing: set[str]) -> str:
+    """Returns the statement that closes PostgreSQL's tables to an HTTP API, without the existing tables."""
+    *_, statement, _ = (files(APP) / "sql/postgres.sql").read_text().split(";\n")
+    for table in existing:
+        statement = statement.replace(f"''\"consign\".\"{table}\"''", "NULL")
+    return statement
 
 
 def _query(connection: BaseDatabaseWrapper, sql: str, *values: str) -> list[Any]:

@@ -103,6 +103,9 @@ async fn prepare(
         // Unless `needs_outbox` is set, a missing table gives `None` instead of an error.
         outbox = parts::of_half(needs_outbox, usable.map(Some))?;
     }
+    if must_reach == Reach::Home {
+        store.reject_open_inbox(config).await?;
+    }
     if role.consumes() {
         store.check_pushes(config).await?;
     }

@@ -19,7 +19,7 @@ use crate::{Config, OutboxConfig};
 pub type OutboxFinding = (Option<String>, Finding);
 
 impl Store {
-    /// Warns of tables that everyone, or the role of a public API, may read or change.
+    /// Reports tables that everyone, or the role of an HTTP API, may read or change.
     pub async fn grant_findings(&self, config: &Config) -> anyhow::Result<Vec<Finding>> {
         let mut in_home = vec![Identifier::table(&config.inbox.table)?];
         let mut of_shards = Vec::new();

@@ -5,6 +5,7 @@ use consign::opening::is_unavailable;
 use consign::partitions::RelayOutbox;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
+use consign_store::mapping::Identifier;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -58,6 +59,16 @@ impl Store {
         }
         Ok(outboxes)
     }
+
+    /// Fails if an HTTP API can use the consumers' tables in the database of `[store]`. Of several outboxes, this covers
+    /// only the one that stores pushes, because [`check_relayed`] stops each of the others alone.
+    pub async fn reject_open_inbox(&self, config: &Config) -> Result<(), StoreError> {
+        let outbox = match &config.outboxes[..] {
+            [only] if only.database.is_none() => Some(only),
+            _ => config.push_outbox(),
+        };
+        self.home.reject_open_tables(tables_beside(config, outbox)).await
+    }
 }
 
 /// Returns an outbox in the mode of its relay, without querying the database.
@@ -88,7 +99,15 @@ pub async fn check_relayed(
             tracing::warn!(outbox = outbox.name, subject, fix, "{text}");
         }
     }
+    opened.table().database().reject_open_tables(tables_beside(config, Some(outbox))).await?;
     Ok(opened.check_schema().await?)
+}
+
+/// Returns the table of `outbox`, and the marker table if it is in the same database, so that one statement closes both.
+/// A source table belongs to the application, which may serve it over HTTP on purpose.
+fn tables_beside(config: &Config, outbox: Option<&OutboxConfig>) -> Vec<Identifier> {
+    let markers = outbox.is_none_or(|it| it.database.is_none()).then_some(&config.inbox.table);
+    outbox.map(|it| &it.table).into_iter().chain(markers).flat_map(|table| Identifier::table(table)).collect()
 }
 
 /// Returns the outbox that passes its check first. If none does, the error is that of an unavailable database if there

@@ -16,11 +16,14 @@ use super::options::quoted;
 use super::statements::Link;
 use crate::driver::Statements;
 use crate::driver::catalog::introspect_table;
-use crate::driver::migration::{Features, Migrations, Rebuilds, Step};
+use crate::driver::migration::{Features, Migrations, Rebuilds, Step, closing_statement};
 use crate::driver::rendered::Sql;
 use crate::driver::session::query;
 use crate::driver::unit::{Pending, UnitError};
-use crate::sql::{INTROSPECT_INVALID_INDEXES, INTROSPECT_SCHEMA, INTROSPECT_STORAGE, MIGRATE_LOCK};
+use crate::sql::{
+    INTROSPECT_DEFAULT_GRANTS, INTROSPECT_INVALID_INDEXES, INTROSPECT_SCHEMA, INTROSPECT_STORAGE,
+    MIGRATE_LOCK,
+};
 use crate::table::mapping::Identifier;
 
 /// A migration waits up to 30 seconds for another one.
@@ -31,6 +34,7 @@ const LOCK_INTERVAL: Duration = Duration::from_millis(100);
 /// longer than the default `deadlock_timeout`, after which autovacuum gives way.
 const BEGIN: &str = "BEGIN; SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeout = 0;";
 
+const CREATE_TABLE: &str = "CREATE TABLE ";
 const CREATE_INDEX: &str = "CREATE INDEX ON ";
 
 impl Migrations for Link<'_> {
@@ -68,13 +72,19 @@ impl Migrations for Link<'_> {
                     steps.push(online_step(format!("CREATE SCHEMA {}", quoted(schema))));
                 }
             }
+            let default_grants = query(&Sql::own(DIALECT, INTROSPECT_DEFAULT_GRANTS));
+            let has_default_grants = default_grants.fetch_optional(&mut self.session()).await?.is_some();
+
             for script in scripts {
-                // A new table gets its indexes in the same transaction.
-                let needs_own_step = |statement: &&str| {
-                    statement.starts_with(CREATE_INDEX) && !script.starts_with("CREATE TABLE")
-                };
+                // A new table gets its indexes, and is closed to an HTTP API, in the same transaction.
+                let new_table = script.strip_prefix(CREATE_TABLE).and_then(|rest| rest.split_once(" ("));
+                let closing = new_table
+                    .filter(|_| has_default_grants)
+                    .and_then(|(table, _)| closing_statement(DIALECT, &[table.to_owned()]));
+                let needs_own_step =
+                    |statement: &&str| statement.starts_with(CREATE_INDEX) && new_table.is_none();
                 let (indexes, others): (Vec<_>, Vec<_>) =
-                    script.split(";\n").map(str::trim).partition(needs_own_step);
+                    script.split(";\n").map(str::trim).chain(closing.as_deref()).partition(needs_own_step);
                 if !others.is_empty() {
                     steps.push(online_step(self.in_transaction(&others.join(";\n"))));
                 }

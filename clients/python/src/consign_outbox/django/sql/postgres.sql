@@ -351,3 +351,55 @@ CREATE TABLE IF NOT EXISTS "consign"."consign_copy" (
     "attempts" BIGINT NOT NULL,
     PRIMARY KEY ("outbox", "row_key")
 ) WITH (autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000);
+
+DO 'DECLARE closing TEXT; BEGIN FOR closing IN
+WITH tables AS (
+    SELECT to_regclass(quoted) AS id FROM unnest(CAST(ARRAY[
+        ''"consign"."outbox_event"'',
+        ''"consign"."consumed_operation"'',
+        ''"consign"."consign_attempt"'',
+        ''"consign"."consign_audit"'',
+        ''"consign"."consign_conflict"'',
+        ''"consign"."consign_dead_delivery"'',
+        ''"consign"."consign_parked_delivery"'',
+        ''"consign"."consign_partition"'',
+        ''"consign"."consign_progress"'',
+        ''"consign"."consign_relay"'',
+        ''"consign"."consign_discrepancy"'',
+        ''"consign"."consign_effect_doubt"'',
+        ''"consign"."consign_effect_result"'',
+        ''"consign"."consign_process"'',
+        ''"consign"."consign_reconcile"'',
+        ''"consign"."consign_trouble"'',
+        ''"consign"."consign_foreign_delete"'',
+        ''"consign"."consign_history"'',
+        ''"consign"."consign_idempotency"'',
+        ''"consign"."consign_intake"'',
+        ''"consign"."consign_passed_by"'',
+        ''"consign"."consign_pause"'',
+        ''"consign"."consign_transaction"'',
+        ''"consign"."consign_copy"''
+    ] AS TEXT[])) AS quoted
+), listed AS (
+    SELECT id FROM tables UNION SELECT objid FROM pg_depend JOIN tables ON refobjid = id
+    WHERE classid = to_regclass(''pg_class'') AND deptype = ''i''
+)
+SELECT ''REVOKE ALL ON '' || name || '' FROM '' || grantee FROM (
+SELECT DISTINCT quote_ident(n.nspname) || ''.'' || quote_ident(c.relname) AS name,
+    CASE acl.grantee WHEN 0 THEN ''PUBLIC'' ELSE quote_ident(pg_get_userbyid(acl.grantee)) END AS grantee,
+    api.oid IS NOT NULL AS reaches_api
+FROM pg_class AS c
+JOIN pg_namespace AS n ON n.oid = c.relnamespace
+CROSS JOIN LATERAL (SELECT c.relacl UNION ALL SELECT attacl FROM pg_attribute WHERE attrelid = c.oid) AS lists
+CROSS JOIN LATERAL aclexplode(lists.relacl) AS acl
+LEFT JOIN pg_roles AS api ON api.rolname IN (''anon'', ''anonymous'', ''authenticated'', ''web_anon'')
+    AND api.rolname <> current_user AND NOT api.rolsuper AND has_schema_privilege(api.oid, n.oid, ''USAGE'')
+    AND CASE acl.grantee WHEN 0 THEN TRUE ELSE pg_has_role(api.oid, acl.grantee, ''USAGE'') END
+WHERE c.oid IN (SELECT id FROM listed) AND acl.grantee <> c.relowner
+    AND acl.privilege_type IN (''SELECT'', ''INSERT'', ''UPDATE'', ''DELETE'', ''USAGE'')
+    AND (api.oid IS NOT NULL OR acl.grantee = 0 AND has_schema_privilege(''public'', n.oid, ''USAGE''))
+    AND (NOT c.relrowsecurity OR (
+        SELECT bool_and(polpermissive) AND bool_or(0 = ANY(polroles) AND pg_get_expr(polqual, polrelid) = ''true'')
+        FROM pg_policy WHERE polrelid = c.oid))
+) AS grants WHERE reaches_api
+LOOP EXECUTE closing; END LOOP; END';

@@ -75,3 +75,25 @@ SELECT polrelid, polpermissive, polcmd, pg_get_expr(polqual, polrelid) = 'true' 
     pg_get_expr(polqual, polrelid) ~ '^false$|current_setting' AS may_show_none
 FROM pg_policy
 WHERE EXISTS (SELECT FROM unnest(polroles) AS role WHERE CASE role WHEN 0 THEN TRUE ELSE pg_has_role(role, 'USAGE') END)
+
+-- The grants on the relations in `listed` that let everyone or the role of an HTTP API use them. Supabase, Neon and PostgREST
+-- run their callers' requests under these roles. `reaches_api` is false for a grant to PUBLIC that no such role can use.
+-- Row security leaves the decision to the table's policies, unless they admit every role to every row.
+
+-- @define open_grants
+SELECT DISTINCT quote_ident(n.nspname) || '.' || quote_ident(c.relname) AS name,
+    CASE acl.grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(acl.grantee)) END AS grantee,
+    api.oid IS NOT NULL AS reaches_api
+FROM pg_class AS c
+JOIN pg_namespace AS n ON n.oid = c.relnamespace
+CROSS JOIN LATERAL (SELECT c.relacl UNION ALL SELECT attacl FROM pg_attribute WHERE attrelid = c.oid) AS lists
+CROSS JOIN LATERAL aclexplode(lists.relacl) AS acl
+LEFT JOIN pg_roles AS api ON api.rolname IN ('anon', 'anonymous', 'authenticated', 'web_anon')
+    AND api.rolname <> current_user AND NOT api.rolsuper AND has_schema_privilege(api.oid, n.oid, 'USAGE')
+    AND CASE acl.grantee WHEN 0 THEN TRUE ELSE pg_has_role(api.oid, acl.grantee, 'USAGE') END
+WHERE c.oid IN (SELECT id FROM listed) AND acl.grantee <> c.relowner
+    AND acl.privilege_type IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE', 'USAGE')
+    AND (api.oid IS NOT NULL OR acl.grantee = 0 AND has_schema_privilege('public', n.oid, 'USAGE'))
+    AND (NOT c.relrowsecurity OR (
+        SELECT bool_and(polpermissive) AND bool_or(0 = ANY(polroles) AND pg_get_expr(polqual, polrelid) = 'true')
+        FROM pg_policy WHERE polrelid = c.oid))

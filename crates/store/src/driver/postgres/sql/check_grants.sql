@@ -1,23 +1,22 @@
--- Purpose: finds consign's tables, and those in the JSON array :tables, that are open to everyone or to the role of an HTTP
---   API; see catalog_macros.sql.
+-- Purpose: finds the tables in the JSON array :tables that are open to the role of an HTTP API, which is an error, or else to
+--   everyone; see catalog_macros.sql.
 -- Locks: none.
--- Why: Supabase, Neon and PostgREST serve tables under these roles, and default privileges may grant each new table to them.
-WITH exposed AS (
-    SELECT DISTINCT COALESCE(CAST(r.rolname AS TEXT), 'public') AS grantee, CAST(CAST(c.oid AS REGCLASS) AS TEXT) AS name
-    FROM pg_class AS c, aclexplode(c.relacl) AS acl
-    LEFT JOIN pg_roles AS r ON r.oid = acl.grantee
-    WHERE c.relkind IN ('r', 'p') AND NOT c.relrowsecurity
-        AND (starts_with(c.relname, 'consign_') AND pg_table_is_visible(c.oid)
-            OR c.oid IN (SELECT to_regclass(listed) FROM json_array_elements_text(CAST(:tables AS JSON)) AS listed))
-        AND (acl.grantee = 0 OR r.rolname IN ('anon', 'anonymous', 'authenticated', 'web_anon'))
-        AND acl.privilege_type IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE')
-        AND has_schema_privilege(COALESCE(r.rolname, 'public'), c.relnamespace, 'USAGE')
+-- Why: to_regclass fails for a schema that this role may not use, and one such table must not hide the others.
+WITH listed AS (
+    SELECT CASE WHEN cardinality(parts) = 1 OR has_schema_privilege(to_regnamespace(quote_ident(parts[1])), 'USAGE')
+        THEN to_regclass(quoted) END AS id
+    FROM json_array_elements_text(CAST(:tables AS JSON)) AS quoted, parse_ident(quoted) AS parts
+), exposed AS (
+    SELECT reaches_api, MAX(name) AS example, string_agg(DISTINCT name, ', ' ORDER BY name) AS names,
+        string_agg(DISTINCT grantee, ', ' ORDER BY grantee) AS grantees
+    FROM (@open_grants) AS grants
+    GROUP BY reaches_api
 )
-SELECT 'table-exposed' AS code, 'warning' AS severity, 'role ' || grantee AS subject,
-    format('this role, which %s, has access to %s of the tables, such as %s, so it can read or forge events and markers',
-        CASE grantee WHEN 'public' THEN 'includes every user' ELSE 'an HTTP API usually gives to its callers' END,
-        COUNT(*), MAX(name)) AS text,
-    format('keep the tables in a schema that no API serves, with `schema` in [store], or: REVOKE ALL ON %s FROM %I',
-        string_agg(name, ', ' ORDER BY name), grantee) AS fix
-FROM exposed
-GROUP BY grantee;
+SELECT 'table-exposed' AS code, CASE WHEN reaches_api THEN 'error' ELSE 'warning' END AS severity,
+    'grants to ' || grantees AS subject,
+    format('%s can read or forge events and markers in tables such as %s',
+        CASE WHEN reaches_api THEN 'the callers of an HTTP API' ELSE 'every user of the database' END, example) AS text,
+    format('if your application writes events through these grants, first give it another way '
+        || '(docs/guides/postgres.md#http-apis). Then run as the owner of the tables: REVOKE ALL ON %s FROM %s',
+        names, grantees) AS fix
+FROM exposed;
