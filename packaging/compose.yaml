@@ -14,7 +14,7 @@ services:
     build:
       context: ..
       dockerfile: packaging/Containerfile
-    # A dashboard that listens beyond the container's loopback address needs a token, so create one first.
+    # The dashboard's pages need a token, so create one first.
     entrypoint:
       - sh
       - -ec

@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import urlsplit
-from urllib.request import ProxyHandler, build_opener
+from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 from uuid import uuid4
 
 import pytest
@@ -493,16 +493,13 @@ def test_worker_closes_its_new_tables_to_an_http_api_and_refuses_open_ones(empty
 
 def test_dashboard_shows_the_workers_events(site: Site) -> None:
     with reserved_port() as port:
-        dashboard = site.start("dashboard", "--listen", f"127.0.0.1:{port}")
+        dashboard = site.start("dashboard", "--print-link", "--listen", f"127.0.0.1:{port}")
+        link = re.compile(r"(http://\S+/login\S+)\n")
+        site.until("the link", lambda: bool(link.search(dashboard.output)))
 
-        def read_page() -> bool:
-            try:
-                with build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{port}/") as page:
-                    return b"jobs" in page.read()
-            except OSError:
-                return False
-
-        site.until("the dashboard", read_page)
+        browser = build_opener(ProxyHandler({}), HTTPCookieProcessor())
+        with browser.open(link.findall(dashboard.output)[0], timeout=DEADLINE_SECONDS) as page:
+            assert b"jobs" in page.read()
         dashboard.process.terminate()
         assert dashboard.wait() == 0
 

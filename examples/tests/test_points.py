@@ -14,7 +14,7 @@ import textwrap
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
-from urllib.request import ProxyHandler, build_opener
+from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 from uuid import uuid4
 
 import pytest
@@ -44,6 +44,7 @@ class Reader:
         self._name = f"example_{uuid4().hex[:12]}"
         self._ports = {port: str(cleanup.enter_context(reserved_port())) for port in ("9185", "9187")}
         self._services: dict[str, subprocess.Popen[bytes]] = {}
+        self._browser = build_opener(ProxyHandler({}), HTTPCookieProcessor())
         self.checked_results = 0
 
         self.orders = Database("mysql", f"{self._name}_orders")
@@ -96,8 +97,7 @@ class Reader:
         return ended.stdout
 
     def browse(self, url: str) -> str:
-        browser = build_opener(ProxyHandler({}))
-        with browser.open(self._with_own_names(url), timeout=DEADLINE_SECONDS) as response:
+        with self._browser.open(self._with_own_names(url), timeout=DEADLINE_SECONDS) as response:
             return str(response.read().decode())
 
     def _run_command(self, line: str) -> None:
@@ -204,6 +204,8 @@ def test_each_order_awards_its_points_once(reader: Reader) -> None:
     reader.follow(until_dead_letter)
 
     # Both dashboards show the failure, at the addresses that the page gives.
+    sign_in = re.findall(r"`consign (dashboard [^`]+)`", rest)[0]
+    reader.browse(reader.consign(*sign_in.split(), "--print-link").split()[-1])
     orders, dead_letters = re.findall(r"<(http://\S+)>", rest)
     event = reader.browse(f"{orders}/search?q=e-4")
     assert "points/award" in event and "changed 0 rows, expected exactly 1" in event

@@ -4,6 +4,7 @@
 //! - [`AccessGate::is_addressed`], or [`AccessGate::may_scrape`] for metrics, checks `Host` against DNS rebinding.
 //! - [`AccessGate::is_same_origin`] checks a POST against cross-site request forgery.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Mutex;
@@ -19,7 +20,7 @@ use sha2::Sha256;
 use subtle::ConstantTimeEq;
 use tokio::time::Instant;
 
-use crate::{lock, unix_time};
+use crate::{local_token, lock, unix_time};
 
 pub const SESSION_COOKIE: &str = "consign_session";
 /// How long a sign-in lasts.
@@ -49,8 +50,6 @@ pub enum AuthMethod {
     Cookie,
     /// Headers from the configured authenticating proxy.
     Proxy,
-    /// The config requires no authentication.
-    Open,
 }
 
 /// Why a request is not authenticated.
@@ -59,6 +58,13 @@ pub enum AuthRefusal {
     /// The credentials are missing, wrong or expired.
     Unknown,
     TooManyGuesses,
+}
+
+/// What the code in a sign-in link proves.
+pub enum LinkCode {
+    Valid(Token),
+    Expired,
+    Unknown,
 }
 
 /// Applies the access rules of `[dashboard]`, and limits how fast a client can guess tokens.
@@ -74,21 +80,9 @@ impl AccessGate {
         Self { settings, guesses: Mutex::new((Instant::now(), HashMap::new())) }
     }
 
-    /// Authenticates a request by the proxy's headers, a bearer token or a session cookie, in this order. If
-    /// the config has neither tokens nor a proxy, every request is accepted.
+    /// Authenticates a request by the proxy's headers, a bearer token or a session cookie, in this order.
     pub fn identify_visitor(&self, peer: IpAddr, headers: &HeaderMap) -> Result<Visitor, AuthRefusal> {
-        let DashboardConfig { tokens, proxy, url, .. } = &self.settings;
-        if tokens.is_empty() && proxy.is_none() {
-            // Without a login, only local users may make changes. A `url` with another host means that a proxy
-            // forwards remote users, even if the process listens on a loopback address.
-            let is_local = url
-                .as_ref()
-                .is_none_or(|url| literal_address(&url.host).is_some_and(|address| address.is_loopback()));
-            let permission = if is_local { Permission::Operator } else { Permission::Viewer };
-            return Ok(Visitor { name: "anonymous".into(), permission, by: AuthMethod::Open });
-        }
-
-        if let Some(proxy) = proxy.as_ref().filter(|proxy| proxy.is_at(peer))
+        if let Some(proxy) = self.settings.proxy.as_ref().filter(|proxy| proxy.is_at(peer))
             && let Some(user) = single_header(headers, &proxy.user).filter(|user| !user.is_empty())
         {
             let mut groups =
@@ -110,11 +104,30 @@ impl AccessGate {
                 AuthMethod::Cookie,
             ),
         };
-        Ok(Visitor { name: token.name.clone(), permission: token.permission, by })
+        Ok(Visitor { name: token.name, permission: token.permission, by })
+    }
+
+    /// Authenticates a request for `/metrics`. Returns `None` if the config has no tokens and no proxy, and so asks for
+    /// no credentials there.
+    pub fn identify_scraper(
+        &self,
+        peer: IpAddr,
+        headers: &HeaderMap,
+    ) -> Result<Option<Visitor>, AuthRefusal> {
+        self.settings.local_token.is_none().then(|| self.identify_visitor(peer, headers)).transpose()
+    }
+
+    /// Returns the tokens of the config, or else the local token if its file is usable.
+    fn tokens(&self) -> Cow<'_, [Token]> {
+        match &self.settings.local_token {
+            Some(file) => local_token::read(file).into_iter().collect(),
+            None => Cow::Borrowed(&self.settings.tokens),
+        }
     }
 
     /// Finds the token with this secret, using a constant-time comparison.
-    pub fn find_token(&self, peer: IpAddr, secret: &str) -> Result<&Token, AuthRefusal> {
+    pub fn find_token(&self, peer: IpAddr, secret: &str) -> Result<Token, AuthRefusal> {
+        let tokens = self.tokens();
         let (guesses_max, period) = GUESSES;
         let (since, guesses) = &mut *lock(&self.guesses);
         if since.elapsed() >= period || guesses.is_empty() {
@@ -126,31 +139,39 @@ impl AccessGate {
         if guesses.get(&guesser) >= Some(&guesses_max) {
             return Err(AuthRefusal::TooManyGuesses);
         }
-        let found = self
-            .settings
-            .tokens
-            .iter()
-            .find(|token| token.secret.expose().as_bytes().ct_eq(secret.as_bytes()).into());
-        found.ok_or_else(|| {
+        let found =
+            tokens.iter().find(|token| token.secret.expose().as_bytes().ct_eq(secret.as_bytes()).into());
+        found.cloned().ok_or_else(|| {
             *guesses.entry(guesser).or_default() += 1;
             AuthRefusal::Unknown
         })
     }
 
-    /// Returns the token that signed a session cookie, unless the session has expired. The cookie has the form
-    /// `EXPIRY.SIGNATURE`.
-    fn session_token(&self, presented: &str) -> Option<&Token> {
-        let until = presented
-            .split_once('.')?
-            .0
-            .parse()
-            .map(Duration::from_secs)
-            .ok()
-            .filter(|until| *until > unix_time())?;
-        self.settings
-            .tokens
-            .iter()
-            .find(|token| sign_session(token, until).as_bytes().ct_eq(presented.as_bytes()).into())
+    /// Returns the token that signed a session cookie, unless the session has expired.
+    fn session_token(&self, presented: &str) -> Option<Token> {
+        let (token, until) = self.find_signer(presented, sign_session)?;
+        (until > unix_time()).then_some(token)
+    }
+
+    pub fn check_link(&self, code: &str) -> LinkCode {
+        match self.find_signer(code, sign_link) {
+            Some((token, until)) if until > unix_time() => LinkCode::Valid(token),
+            Some(_) => LinkCode::Expired,
+            None => LinkCode::Unknown,
+        }
+    }
+
+    /// Returns the token and the expiry time of a value of the form `EXPIRY.SIGNATURE`.
+    fn find_signer(
+        &self,
+        presented: &str,
+        sign: fn(&Token, Duration) -> String,
+    ) -> Option<(Token, Duration)> {
+        let until = Duration::from_secs(presented.split_once('.')?.0.parse().ok()?);
+        let tokens = self.tokens();
+        let signer =
+            tokens.iter().find(|token| sign(token, until).as_bytes().ct_eq(presented.as_bytes()).into());
+        Some((signer?.clone(), until))
     }
 
     /// Returns whether `Host` is an IP address or the configured name. This prevents DNS rebinding, in which
@@ -168,12 +189,11 @@ impl AccessGate {
     ///
     /// An attacker's page has no token, but can forge the proxy's headers. So those do not count from a loopback
     /// address, where a browser may run.
-    pub fn may_scrape(&self, visitor: &Visitor, peer: IpAddr, headers: &HeaderMap) -> bool {
-        let is_authenticated = match visitor.by {
+    pub fn may_scrape(&self, visitor: Option<&Visitor>, peer: IpAddr, headers: &HeaderMap) -> bool {
+        let is_authenticated = visitor.is_some_and(|visitor| match visitor.by {
             AuthMethod::Bearer | AuthMethod::Cookie => true,
             AuthMethod::Proxy => !peer.to_canonical().is_loopback(),
-            AuthMethod::Open => false,
-        };
+        });
         let is_private = |host: &str| {
             let domain = name(host).trim_end_matches('.').rsplit_once('.').map(|(_, domain)| domain);
             domain.is_none_or(|domain| {
@@ -227,9 +247,18 @@ impl AccessGate {
 
 /// Signs a session with the token. Every process with that token accepts it, until the token changes.
 pub fn sign_session(token: &Token, until: Duration) -> String {
+    sign("session", token, until)
+}
+
+/// Signs the code of a sign-in link, which is not valid as a session.
+pub fn sign_link(token: &Token, until: Duration) -> String {
+    sign("link", token, until)
+}
+
+fn sign(purpose: &str, token: &Token, until: Duration) -> String {
     let mut code = Hmac::<Sha256>::new_from_slice(token.secret.expose().as_bytes())
         .expect("HMAC takes keys of any length");
-    code.update(format!("session of {} until {}", token.name, until.as_secs()).as_bytes());
+    code.update(format!("{purpose} of {} until {}", token.name, until.as_secs()).as_bytes());
     format!("{}.{}", until.as_secs(), BASE64_URL_SAFE_NO_PAD.encode(code.finalize().into_bytes()))
 }
 

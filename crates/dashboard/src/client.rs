@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::handshake;
-use hyper::header::HOST;
+use hyper::header::{AUTHORIZATION, HOST};
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -16,7 +16,20 @@ const BODY_BYTES_MAX: usize = 64 << 20;
 
 /// Returns the status and the body of `path` at the process that listens on `address`.
 pub async fn get(address: SocketAddr, path: &str) -> anyhow::Result<(StatusCode, String)> {
-    let request = Request::get(path).header(HOST, address.to_string()).body(Full::default())?;
+    get_with_token(address, path, None).await
+}
+
+/// Like [`get`], and sends the token if there is one.
+pub async fn get_with_token(
+    address: SocketAddr,
+    path: &str,
+    token: Option<&str>,
+) -> anyhow::Result<(StatusCode, String)> {
+    let mut request = Request::get(path).header(HOST, address.to_string());
+    if let Some(token) = token {
+        request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+    }
+    let request = request.body(Full::default())?;
     let (response, _connection) = send(TcpStream::connect(address).await?, request).await?;
 
     let status = response.status();

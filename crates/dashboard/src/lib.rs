@@ -7,7 +7,8 @@
 //!   `availability` decides whether a database is up, and `pauses` exports operators' pauses. `process` follows
 //!   the relays that start and stop.
 //! - HTTP: `server` accepts requests, `access` authenticates them, `pages` renders HTML, and `otlp` exports
-//!   telemetry. [`client`] sends its requests, and those of `consign health`.
+//!   telemetry. [`client`] sends its requests, and those of `consign health`. [`local_token`] signs users in if the
+//!   config names no tokens.
 //! - Background work: `schedule` runs reconciliation, `verification` checks new events, and
 //!   `bulk` requeues dead letters in steps.
 //!
@@ -45,6 +46,7 @@ pub mod client;
 pub mod external;
 pub mod health;
 mod history;
+pub mod local_token;
 pub mod logins;
 mod monitor;
 mod otlp;
@@ -63,6 +65,7 @@ use board::Board;
 use health::Health;
 use history::ChartHistory;
 use schedule::ReconcileSchedule;
+pub use server::listen as bind;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The name under which the database of `[store]` is reported.
@@ -204,6 +207,11 @@ impl Dashboard {
         if let Some(settings) = &self.config.dashboard {
             self.serve_on(server::listen(settings.listen).await?, tasks);
         }
+        otlp::start(self, tasks).await
+    }
+
+    /// Starts only the OTLP exporter, if configured.
+    pub async fn start_exporter(self: &Arc<Self>, tasks: &mut JoinSet<()>) -> anyhow::Result<()> {
         otlp::start(self, tasks).await
     }
 

@@ -132,6 +132,9 @@ impl Site {
         if let Some(file) = frame::serve_asset(visit.page) {
             return file;
         }
+        if let ("login", Some(code)) = (visit.page, visit.field("code")) {
+            return login::follow_link(visit, code);
+        }
         if let Err(refusal) = visit.visitor {
             return login::render_form(visit, refusal);
         }

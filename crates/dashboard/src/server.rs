@@ -30,6 +30,7 @@ const REQUEST_BYTES_MAX: usize = 32 << 10;
 /// Delay after `accept` fails, for example when file descriptors run out.
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// Binds the address of `dashboard.listen`, and logs the result.
 pub async fn listen(address: SocketAddr) -> anyhow::Result<TcpListener> {
     let listener = TcpListener::bind(address).await.with_context(|| {
         format!(
@@ -85,14 +86,16 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> HttpR
                 std::iter::once("ready".into()).chain(dashboard.health.unserved()).collect();
             health_reply(&lines.join("\n"), &dashboard.health.unready())
         }
-        "/metrics" => match site.gate.identify_visitor(peer, request.headers()) {
+        "/metrics" => match site.gate.identify_scraper(peer, request.headers()) {
             Err(refusal) => {
                 HttpReply::refusal(refusal, "text/plain", "send the header Authorization: Bearer TOKEN\n")
             }
-            Ok(visitor) if !site.gate.may_scrape(&visitor, peer, request.headers()) => HttpReply::text(
-                StatusCode::MISDIRECTED_REQUEST,
-                "metrics are not served under this host name without a token: scrape by IP address, use a token, or set url in [dashboard]",
-            ),
+            Ok(visitor) if !site.gate.may_scrape(visitor.as_ref(), peer, request.headers()) => {
+                HttpReply::text(
+                    StatusCode::MISDIRECTED_REQUEST,
+                    "metrics are not served under this host name without a token: scrape by IP address, use a token, or set url in [dashboard]",
+                )
+            }
             Ok(_) if !dashboard.is_sampled() => HttpReply::text(
                 StatusCode::SERVICE_UNAVAILABLE,
                 "the first database poll has not finished yet",

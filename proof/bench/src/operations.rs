@@ -3,10 +3,13 @@
 
 use std::net::SocketAddr;
 use std::process::Stdio;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use consign::draw::SystemDraw;
 use consign_config::Config;
+use consign_core::time::RandomSource;
 use consign_dashboard::client;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -31,6 +34,8 @@ const ROUNDS: usize = 7;
 const DRAIN_ROUND: Duration = Duration::from_secs(4);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const START_WITHIN: Duration = Duration::from_mins(1);
+/// The token with which the bench reads the pages of its processes.
+static TOKEN: LazyLock<String> = LazyLock::new(|| format!("{:032x}", u128::from_le_bytes(SystemDraw.bits())));
 const PAGES: [(&str, &str); 12] = [
     ("metrics", "/metrics"),
     ("overview", "/"),
@@ -219,6 +224,7 @@ impl Bench<'_> {
             table = "{NAME}"
             [dashboard]
             listen = "{}"
+            token = [{{ name = "bench", file = "bench.token", role = "viewer" }}]
             readonly = true
             payloads = "nobody"
             [reconcile]
@@ -237,7 +243,13 @@ impl Bench<'_> {
             self.address
         );
         let task = Task { table: SENT, relay: "" };
-        program(command, self.config, &self.queue, task, &sections)
+        let (command, folder) = program(command, self.config, &self.queue, task, &sections)?;
+
+        // Only its owner can read a temporary file.
+        let token = tempfile::NamedTempFile::new_in(&folder)?;
+        std::fs::write(&token, &*TOKEN)?;
+        token.persist(folder.path().join("bench.token"))?;
+        Ok((command, folder))
     }
 
     /// Waits until the process serves `/metrics`, which needs one database query.
@@ -251,7 +263,7 @@ impl Bench<'_> {
     }
 
     async fn get(&self, path: &str) -> anyhow::Result<String> {
-        let (status, answer) = client::get(self.address, path).await?;
+        let (status, answer) = client::get_with_token(self.address, path, Some(&TOKEN)).await?;
         ensure!(status == 200 || status == 303, "GET {path} returned status {status}");
         Ok(answer)
     }

@@ -1,44 +1,113 @@
 //! `consign dashboard`: serves pages, metrics and health checks without running a relay or consumers.
 
+use std::io::{IsTerminal, stdout};
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
+use anyhow::Context;
 use consign::clock::ProcessClock;
 use consign::partitions::RelayOutbox;
 use consign::shutdown::{Shutdown, shutdown};
 use consign_config::parts::{self, Broker, Reach};
-use consign_config::{Config, ConfigArguments, Environment, RelayConfig};
+use consign_config::{Config, ConfigArguments, DashboardConfig, Environment, RelayConfig, Token};
 use consign_dashboard::health::Health;
-use consign_dashboard::{Dashboard, Part, sampler};
-use consign_operations::output::Exit;
+use consign_dashboard::{Dashboard, Part, local_token, sampler};
+use consign_operations::output::{self, Exit};
+use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
+use super::health::connect_address;
 use crate::{signals, supervisor};
+
+pub mod sign_in;
+
+/// How long a printed link can be used to sign in.
+const LINK_MINUTES: u64 = 15;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  consign dashboard --config consign.toml\n  consign dashboard --listen \
          127.0.0.1:9186\n\n`run`, `relay` and `consume` serve the same pages if the config has a \
-         [dashboard] section. That section also configures authentication.")]
+         [dashboard] section.\n\nUnless that section has tokens or a proxy, this command prints a link that signs \
+         in. If a process with this config already serves the pages, it prints the link to that process, and exits.")]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
     /// IP address and port to listen on [default: dashboard.listen, or 127.0.0.1:9185].
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<String>,
+    /// Print the sign-in link even if the output is not a terminal. Keep that output out of logs.
+    #[arg(long)]
+    print_link: bool,
 }
 
 /// Serves until a signal arrives. Starts even if a database is unavailable, which the pages then report.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
-    let config = arguments.load()?;
+    let mut config = arguments.load()?;
     let (trigger, shutdown) = shutdown();
     signals::watch(trigger)?;
-    serve(Arc::new(config), None, shutdown).await
+
+    let settings = config.dashboard.as_mut().context("the config has no [dashboard] section")?;
+    // The output of a service goes to a log, whose readers must not be able to sign in.
+    let prints_link = arguments.print_link || stdout().is_terminal();
+    let own = if prints_link { open_token(settings)? } else { None };
+
+    let listener = match (consign_dashboard::bind(settings.listen).await, &own) {
+        (Ok(listener), _) => listener,
+        (Err(_), Some(own))
+            if local_token::is_accepted_at(connect_address(settings.listen), &own.token).await =>
+        {
+            output::print_note("A running process of this config serves the dashboard.");
+            print_link(settings, settings.listen, &own.token)?;
+            return Ok(Exit::Fine);
+        }
+        (Err(error), None) if settings.local_token.is_some() => {
+            return Err(error.context("to sign in to a running process, use a terminal or --print-link"));
+        }
+        (Err(error), _) => return Err(error),
+    };
+    if let Some(own) = &own {
+        print_link(settings, listener.local_addr()?, &own.token)?;
+    } else if settings.local_token.is_some() {
+        tracing::info!("for a link that signs in, run this command in a terminal, or with --print-link");
+    }
+
+    serve(Arc::new(config), listener, shutdown).await
 }
 
-/// Serves on `listener`, or else on the address in the config, until `shutdown`.
+struct LocalToken {
+    token: Token,
+    /// Holds the token's file, if that is not beside the config.
+    _temporary: Option<TempDir>,
+}
+
+/// Returns the local token, unless the config has its own access rules. If the config's directory is read-only, only
+/// this process gets the token.
+fn open_token(settings: &mut DashboardConfig) -> anyhow::Result<Option<LocalToken>> {
+    let Some(file) = &mut settings.local_token else { return Ok(None) };
+    let error = match sign_in::ensure_token(file) {
+        Ok(token) => return Ok(Some(LocalToken { token, _temporary: None })),
+        Err(error) => error,
+    };
+
+    output::print_note(format_args!(
+        "{error:#}. Only this process will accept the link, so it needs its own --listen."
+    ));
+    let folder = tempfile::tempdir().context("cannot create a temporary token: set token in [dashboard]")?;
+    *file = folder.path().join("dashboard.token");
+    Ok(Some(LocalToken { token: sign_in::ensure_token(file)?, _temporary: Some(folder) }))
+}
+
+fn print_link(settings: &DashboardConfig, address: SocketAddr, token: &Token) -> std::io::Result<()> {
+    let link = sign_in::format_link(settings, address, token, Duration::from_mins(LINK_MINUTES));
+    output::print(format!("Open this link within {LINK_MINUTES} minutes to sign in:\n{link}\n"))
+}
+
+/// Serves on `listener` until `shutdown`.
 pub async fn serve(
     config: Arc<Config>,
-    listener: Option<TcpListener>,
+    listener: TcpListener,
     mut shutdown: Shutdown,
 ) -> anyhow::Result<Exit> {
     let part =
@@ -51,10 +120,8 @@ pub async fn serve(
     }
 
     let mut tasks = JoinSet::new();
-    match listener {
-        Some(listener) => dashboard.serve_on(listener, &mut tasks),
-        None => dashboard.listen(&mut tasks).await?,
-    }
+    dashboard.serve_on(listener, &mut tasks);
+    dashboard.start_exporter(&mut tasks).await?;
     if supervisor::expects_notifications() {
         tasks.spawn(supervisor::report_health(Arc::clone(&dashboard), shutdown.clone()));
     }

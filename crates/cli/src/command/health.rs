@@ -45,7 +45,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 }
 
 /// Replaces a wildcard listen address with the loopback address.
-fn connect_address(listen: SocketAddr) -> SocketAddr {
+pub fn connect_address(listen: SocketAddr) -> SocketAddr {
     let ip = match listen.ip() {
         IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),

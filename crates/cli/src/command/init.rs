@@ -40,6 +40,7 @@ use consign_config::{Config, StoreConfig, parts};
 use consign_operations::output::{self, Exit, Table};
 use serde_json::json;
 
+use crate::command::dashboard::sign_in;
 use crate::command::preview::messages::{self, MessagePreview};
 use crate::command::{doctor, usage};
 use crate::platform;
@@ -109,6 +110,11 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
 
     if matches!(destination, ChosenDestination::Handler) {
         push::add_signing_key(&mut draft, folder(file))?;
+    }
+    if let Some(token_file) = config.dashboard.as_ref().and_then(|it| it.local_token.as_ref())
+        && let Err(error) = sign_in::ensure_token(token_file)
+    {
+        draft.notes.push(format!("the dashboard's pages stay closed: {error:#}."));
     }
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
     report(arguments, &draft, &config, &preview, destination)

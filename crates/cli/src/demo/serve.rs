@@ -15,18 +15,21 @@ use super::orders::{OrderService, Purchases};
 use super::processes::{KillPlan, ProcessKind, Processes};
 use super::world::World;
 use super::{Arguments, DRAIN_TIMEOUT};
+use crate::command::dashboard::sign_in;
 use crate::{command, platform, signals};
 
 const EVENT_INTERVAL: Duration = Duration::from_millis(200);
 /// After this many events, the demo kills a process and purges old orders.
 const ROUND_EVENTS: u64 = 150;
+/// The demo has no real data, and its link should last as long as it runs.
+const LINK_LIFETIME: Duration = Duration::from_hours(7 * 24);
 const LOG_BYTES_MAX: u64 = 1 << 20;
 
-/// Parses `--listen`. The demo's dashboard has no login, so other machines must not reach it.
+/// Parses `--listen`. The demo prints its sign-in link also to a pipe or a log, so other machines must not reach it.
 pub fn parse_loopback_address(text: &str) -> Result<SocketAddr, &'static str> {
     let address = text.parse().ok().filter(|address: &SocketAddr| address.ip().is_loopback());
     address.ok_or(
-        "the demo's dashboard has no login: use a loopback IP address and a port, such as 127.0.0.1:8080",
+        "the demo's dashboard is only for this machine: use a loopback IP address and a port, such as 127.0.0.1:8080",
     )
 }
 
@@ -55,11 +58,16 @@ pub async fn run(
     let variables = [("CONSIGN__DASHBOARD__LISTEN".into(), address.to_string())].into();
     let config = Arc::new(Config::load(&path, &Environment { variables })?);
 
+    let settings = config.dashboard.as_ref().context("the demo's config has no [dashboard] section")?;
+    let token_file =
+        settings.local_token.as_ref().context("the demo's config has access rules of its own")?;
+    let link = sign_in::format_link(settings, address, &sign_in::ensure_token(token_file)?, LINK_LIFETIME);
+
     let export = platform::export_command("CONSIGN_CONFIG", &path);
     let introduction = format!(
         "The demo is running. It produces five events a second, and kills a process every 30 seconds.\n\
          Some events are duplicates or conflicts, some are retried, and a few become dead letters.\n\n\
-         Dashboard: http://{address}/\n\n\
+         Dashboard: {link}\n\n\
          Try these commands in another terminal:\n  {export}\n  consign status\n  \
          consign dead list\n  consign trace order:1:paid\n\n\
          Press Ctrl-C to stop the demo and check that no event was lost.\n\n"
@@ -72,7 +80,7 @@ pub async fn run(
 
     // The dashboard gets a shutdown that is never requested, so it serves until the backlog is empty.
     let (_serving, end) = shutdown();
-    let dashboard = Box::pin(command::dashboard::serve(config, Some(listener), end));
+    let dashboard = Box::pin(command::dashboard::serve(config, listener, end));
     let traffic = async {
         produce(arguments, world, processes, stop).await?;
         let drained = drain(world, processes).await?;

@@ -31,6 +31,7 @@ mod reconcile_values;
 mod replay;
 mod reused_keys;
 mod search;
+mod sign_in;
 mod stalled;
 mod status;
 mod stuck;

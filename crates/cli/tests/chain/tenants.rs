@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::harness::command::{doctor_finding, run_command, run_json, set_up};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 use crate::operations::pushes::Handler;
+use crate::web::Client;
 
 mod collisions;
 mod failures;
@@ -158,8 +159,8 @@ async fn the_event_page_reads_an_outbox_that_a_reload_adds() {
     deployment.replace_in_config("[1, 2, 3]", "[1, 2]");
     let mut relay = Child::monitored("relay", &deployment.config, &[]);
     relay.until_started().await;
-    let is_absent =
-        async || relay.get("/event/t3-late").await.is_some_and(|page| page.contains("No event with this id"));
+    let client = Client::of(&relay).await;
+    let is_absent = async || client.get("/event/t3-late").await.body.contains("No event with this id");
     deployment.eventually(WAIT_LIMIT, "the page has searched the first outboxes", is_absent).await;
 
     deployment.replace_in_config("[1, 2]", "[1, 2, 3]");

@@ -1,7 +1,9 @@
 //! A minimal HTTP client for testing the dashboard without a browser.
 
 use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
 
+use consign_dashboard::local_token;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::{Duration, Instant, sleep};
@@ -27,9 +29,25 @@ impl Client {
         Self { address: address.into(), headers: vec![("host", address.into())] }
     }
 
-    /// Returns a client for the program's dashboard.
+    /// Returns a client for the program's dashboard. It is signed in, unless the config has tokens or a proxy.
     pub async fn of(program: &Child) -> Self {
-        Self::at(&program.dashboard_address().await)
+        let token = local_token::read(&write_local_token(program.config())).unwrap();
+        let client = Self::at(&program.dashboard_address().await);
+        client.following(&local_token::sign_in_path(&token, Duration::from_hours(1))).await
+    }
+
+    /// Opens a printed sign-in link.
+    pub async fn from_link(link: &str) -> Self {
+        let (address, path) = link.strip_prefix("http://").unwrap().split_once('/').unwrap();
+        Self::at(address).following(&format!("/{path}")).await
+    }
+
+    /// Requests `path`, and keeps the cookie of the response.
+    async fn following(self, path: &str) -> Self {
+        match self.get(path).await.header("set-cookie").split_once(';') {
+            Some((cookie, _)) => self.with("cookie", cookie),
+            None => self,
+        }
     }
 
     pub fn with(&self, name: &'static str, value: &str) -> Self {
@@ -72,6 +90,18 @@ impl Client {
             sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+/// Gives the config a local token, unless it has one, and returns the token's file.
+fn write_local_token(config: &Path) -> PathBuf {
+    let folder = config.with_file_name(".consign");
+    std::fs::create_dir_all(&folder).unwrap();
+    let new = tempfile::NamedTempFile::new_in(&folder).unwrap();
+    std::fs::write(&new, "5".repeat(64)).unwrap();
+
+    let file = folder.join("dashboard.token");
+    let _ = new.persist_noclobber(&file);
+    file
 }
 
 impl Http {

@@ -5,14 +5,13 @@ pub const LISTEN: &str = "127.0.0.1:9185";
 
 sections! {
     pub struct RawDashboard {
-        /// An IP address and port. An address that other machines can reach needs `token` or `proxy`. Port 0
-        /// picks a free port and logs it.
+        /// An IP address and port. Port 0 picks a free port and logs it.
         pub listen: String = LISTEN.into(),
         /// The public URL, such as `"https://ops.example.com/consign/"`. It determines the accepted host and
         /// origin, the prefix of all links, and whether cookies are `Secure`.
         pub url: Option<String>,
-        /// [Access tokens](#token). Without tokens or a proxy, anyone who can reach the address has access.
-        /// Health checks need no token.
+        /// [Access tokens](#token). Without tokens or a proxy, metrics need no token, and pages need the
+        /// link that `consign dashboard` prints. Health checks need no token.
         pub token: Vec<RawToken>,
         /// An [authenticating proxy](#proxy).
         pub proxy: Option<RawProxy>,

@@ -1,6 +1,7 @@
 //! `[dashboard]`: the HTTP listener for metrics, health checks and the web UI, and its access control.
 
 use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 
 use consign_broker::http::Network;
 use url::{Position, Url};
@@ -9,6 +10,8 @@ use crate::checker::Checker;
 use crate::connection::secret::Secret;
 use crate::raw::{RawDashboard, RawProxy, RawToken};
 
+/// The file of the local token, relative to the config.
+const LOCAL_TOKEN_FILE: &str = ".consign/dashboard.token";
 /// Minimum token length. Shorter tokens could be guessed.
 const SECRET_CHARACTERS_MIN: usize = 16;
 
@@ -19,9 +22,12 @@ pub struct DashboardConfig {
     pub listen: SocketAddr,
     /// The URL that browsers use, if it differs from `listen`.
     pub url: Option<PublicUrl>,
-    /// Access tokens. With no tokens and no proxy, anyone who can reach the address has access.
+    /// The access tokens that the config lists.
     pub tokens: Vec<Token>,
     pub proxy: Option<ProxyConfig>,
+    /// Set if the config has no tokens and no proxy. Metrics then need no token, and pages need the one in this file,
+    /// which may be missing.
+    pub local_token: Option<PathBuf>,
     /// Disables all actions in the web UI.
     pub readonly: bool,
     /// The role required to view payloads. `None` hides payloads from everyone.
@@ -87,7 +93,7 @@ pub fn read_dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> O
     let RawDashboard { listen, url, token, proxy, readonly, payloads, redact } = raw?;
     let names: Vec<&str> = token.iter().map(|token| token.name.as_deref().unwrap_or_default()).collect();
     checker.unique(&names, |index| format!("dashboard.token[{index}].name"));
-    let is_open = token.is_empty() && proxy.is_none();
+    let local_token = (token.is_empty() && proxy.is_none()).then(|| checker.path(LOCAL_TOKEN_FILE));
     let tokens =
         token.into_iter().enumerate().filter_map(|(index, raw)| self::read_token(checker, index, raw));
     let tokens = tokens.collect();
@@ -108,14 +114,7 @@ pub fn read_dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> O
         checker.reject("dashboard.listen", text);
         return None;
     };
-    if is_open && !address.ip().to_canonical().is_loopback() {
-        let text = format!(
-            "{listen:?} is reachable from other machines, but no token is set: add token = [{{ name = \
-             \"prometheus\", file = \"metrics.token\", role = \"viewer\" }}], or listen on 127.0.0.1"
-        );
-        checker.reject("dashboard.listen", text);
-    }
-    Some(DashboardConfig { listen: address, url, tokens, proxy, readonly, payloads, redact })
+    Some(DashboardConfig { listen: address, url, tokens, proxy, local_token, readonly, payloads, redact })
 }
 
 /// Normalizes the URL as a browser does, so that it equals the headers `Host` and `Origin`.

@@ -23,24 +23,12 @@ fn a_process_listens_nowhere_unless_the_section_is_there() {
 }
 
 #[test]
-fn beyond_this_machine_a_token_is_needed() {
-    let token = "token = [{ name = \"prometheus\", file = \"good.token\", role = \"viewer\" }]";
-    for address in ["127.0.0.1:1", "127.3.2.1:1", "[::1]:1", "[::ffff:127.0.0.1]:1"] {
-        assert_eq!(problems(&format!("listen = \"{address}\"")), Vec::<String>::new(), "{address}");
-    }
-    for address in ["0.0.0.0:1", "10.0.0.7:1", "[::]:1", "[::ffff:10.0.0.7]:1"] {
-        let open = problems(&format!("listen = \"{address}\""));
+fn the_local_token_applies_only_without_other_access_rules() {
+    let local_token =
+        |keys: &str| read(&format!("{LEAST}[dashboard]\n{keys}")).unwrap().dashboard.unwrap().local_token;
 
-        assert_eq!(
-            open,
-            [format!(
-                "consign.toml:4: dashboard.listen: {address:?} is reachable from other machines, but no \
-                 token is set: add token = [{{ name = \"prometheus\", file = \"metrics.token\", role = \
-                 \"viewer\" }}], or listen on 127.0.0.1"
-            )]
-        );
-        assert_eq!(problems(&format!("listen = \"{address}\"\n{token}")), Vec::<String>::new(), "{address}");
-    }
+    assert!(local_token("listen = '0.0.0.0:9185'").unwrap().ends_with(".consign/dashboard.token"));
+    assert_eq!(local_token("proxy.from = ['10.0.0.7']"), None);
 }
 
 #[test]

@@ -20,6 +20,7 @@ fn gate(keys: &str) -> AccessGate {
 
 fn guarded(secret: &str) -> AccessGate {
     let mut gate = gate("");
+    gate.settings.local_token = None;
     gate.settings.tokens.push(Token {
         name: "wall".into(),
         secret: Secret::new(secret),
@@ -107,13 +108,23 @@ fn user_and_group_headers_are_trusted_only_from_the_proxy() {
 }
 
 #[test]
-fn without_tokens_a_public_url_is_read_only() {
-    let may = |keys| gate(keys).identify_visitor(HERE, &HeaderMap::new()).unwrap().permission;
+fn without_tokens_only_a_scraper_is_admitted() {
+    for gate in [gate(""), gate("url = \"https://ops.example.com/\"")] {
+        assert_eq!(gate.identify_visitor(HERE, &HeaderMap::new()), Err(AuthRefusal::Unknown));
+        assert_eq!(gate.identify_scraper(HERE, &HeaderMap::new()), Ok(None));
+    }
+}
 
-    assert_eq!(
-        (may(""), may("url = \"https://ops.example.com/\"")),
-        (Permission::Operator, Permission::Viewer)
-    );
+#[test]
+fn a_link_expires_and_is_not_a_session() {
+    let gate = guarded(SECRET);
+    let token = &gate.settings.tokens[0];
+    let later = unix_time() + SESSION;
+
+    assert!(matches!(gate.check_link(&sign_link(token, later)), LinkCode::Valid(_)));
+    assert!(matches!(gate.check_link(&sign_link(token, unix_time())), LinkCode::Expired));
+    assert!(matches!(gate.check_link(&sign_session(token, later)), LinkCode::Unknown));
+    assert!(gate.session_token(&sign_link(token, later)).is_none());
 }
 
 #[test]
@@ -149,7 +160,7 @@ fn metrics_need_a_token_under_a_name_that_the_public_dns_could_rebind() {
     let may_scrape = |gate: &AccessGate, host: &str| {
         let bearer = format!("Bearer {SECRET}");
         let headers = headers(&[("host", host), ("authorization", &bearer), ("x-forwarded-user", "ada")]);
-        gate.may_scrape(&gate.identify_visitor(HERE, &headers).unwrap(), HERE, &headers)
+        gate.may_scrape(gate.identify_scraper(HERE, &headers).unwrap().as_ref(), HERE, &headers)
     };
     let open = gate("url = \"https://ops.example.com\"");
     let proxied = gate("proxy = { from = [\"127.0.0.1\"] }");

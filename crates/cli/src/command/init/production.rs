@@ -15,6 +15,7 @@ pub fn sections(draft: &mut Draft) {
     );
     draft.add(
         "\n# Serves `consign health`, /readyz, /metrics and the web pages. Each process needs its own address.\n\
+         # `consign dashboard` prints a link that signs in, with the token in .consign/. Without it, the pages are closed.\n\
          [dashboard]\nlisten = \"127.0.0.1:9185\"",
     );
 }

@@ -75,7 +75,7 @@ async fn the_serving_demo_shows_dead_letters_purges_old_orders_and_leaves_no_pro
         let config = wait_for("the config's path", async || printed("CONSIGN_CONFIG=", "\n")).await;
         wait_until("four child processes", async || processes_with(&config) == 4).await;
         if signal == Signal::INT {
-            let dashboard = Client::at(&printed("http://", "/").unwrap());
+            let dashboard = Client::from_link(&printed("Dashboard: ", "\n").unwrap()).await;
             dashboard.until("/dead", "order:1:paid").await;
             let orders = SqlitePool::connect(&config.replace("consign.toml", "orders.db")).await.unwrap();
             let newest =

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Output, Stdio};
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(super) const PROGRAM: &str = env!("CARGO_BIN_EXE_consign");
 pub const DEBUG_LOG: &[(&str, &str)] = &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")];
 
 /// A long-running consign process, which is killed when dropped.
-pub struct Child(Process);
+pub struct Child(Process, PathBuf);
 
 consign_testkit::delegate!(Child => 0: Process);
 
@@ -46,7 +46,11 @@ impl Child {
         // The variable keeps the temporary path out of the commands that consign prints.
         command.env("CONSIGN_CONFIG", config);
         command.args(arguments).args(["--config", path_text(config)]).envs(environment.iter().copied());
-        Self(Process::spawn(&mut command, log).expect("cannot start consign"))
+        Self(Process::spawn(&mut command, log).expect("cannot start consign"), config.into())
+    }
+
+    pub fn config(&self) -> &Path {
+        &self.1
     }
 
     /// Runs a command with a failpoint and asserts that the process aborts before `deadline`.

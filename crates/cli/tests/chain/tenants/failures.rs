@@ -5,6 +5,7 @@ use consign_testkit::proxy::Cut;
 use super::{config, insert, on_each_database, outbox_names, tenants, until_sent};
 use crate::harness::command::{run_command, run_json, set_up};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains, proxied};
+use crate::web::Client;
 
 on_each_database! {
     a_missing_table_stops_neither_the_relay_nor_a_command
@@ -27,7 +28,7 @@ async fn a_missing_table_stops_neither_the_relay_nor_a_command(database: Databas
     let mut relay = Child::monitored("run", config, &[]);
     until_sent(&deployment, "outbox_2", 1).await;
     until_readiness(&deployment, &relay, &["ready\n", "relay of tenant-1: cannot start"]).await;
-    assert_contains(&relay.get("/dead").await.unwrap(), &["t3-dead", "tenant-1"]);
+    assert_contains(&Client::of(&relay).await.get("/dead").await.body, &["t3-dead", "tenant-1"]);
 
     let status = run_json(&["status"], config, 1);
     assert_eq!((outbox_names(&status).len(), &status["outbox"][1]["sent"]), (3, &1.into()));
