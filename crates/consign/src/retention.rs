@@ -11,12 +11,15 @@ use consign_store::retention::{PurgeStep, SentPosition, StepSize};
 
 use crate::shutdown::Shutdown;
 use failures::PurgeFailures;
+use unapplied::{Purgeable, UnappliedEvents};
 
 mod failures;
 #[doc(hidden)]
 pub mod markers;
 #[doc(hidden)]
 pub mod reported;
+#[doc(hidden)]
+pub mod unapplied;
 
 use consign_store::retention::Retention;
 
@@ -34,7 +37,8 @@ pub const ATTEMPTS_KEPT: Duration = Duration::from_hours(7 * 24);
 /// Retention periods for an outbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetentionPeriods {
-    /// How long sent events are kept. `None` keeps them forever.
+    /// How long sent events are kept. `None` keeps them forever. While the verification shows that one of the service's
+    /// consumers has lost or late events, none is deleted.
     pub sent: Option<Duration>,
     /// How long publish attempts are kept. Use `None` if another outbox in the same database purges them.
     pub attempts: Option<Duration>,
@@ -55,24 +59,40 @@ enum RowKind {
 
 /// Purges expired rows every minute, and stops after the current batch on shutdown. Errors are logged under
 /// the name `outbox`, and the next pass retries.
-#[doc(hidden)]
-pub async fn purge<S: Retention>(outbox: &str, store: &S, periods: RetentionPeriods, shutdown: Shutdown) {
-    repeat_passes(outbox, store, periods, &PurgeFailures::default(), shutdown).await;
-}
-
 async fn repeat_passes<S: Retention>(
     outbox: &str,
     store: &S,
     periods: RetentionPeriods,
+    unapplied: Option<&UnappliedEvents>,
     failures: &PurgeFailures,
     mut shutdown: Shutdown,
 ) {
     let kinds = [(RowKind::Sent, periods.sent), (RowKind::Attempts, periods.attempts)];
+    let mut is_waiting = false;
     loop {
         let mut first_error = None;
         for (matter, period) in kinds {
             let Some(period) = period else { continue };
-            match purge_pass(store, matter, period, &mut shutdown).await {
+            let purgeable = match unapplied.filter(|_| matter == RowKind::Sent) {
+                Some(unapplied) => unapplied.purgeable(outbox, period).await,
+                None => Ok(Purgeable::OlderThan(period)),
+            };
+            let purged = match purgeable {
+                Ok(Purgeable::OlderThan(age)) => purge_pass(store, matter, age, &mut shutdown).await,
+                Ok(Purgeable::AfterConsumer(consumer)) => {
+                    if !std::mem::replace(&mut is_waiting, true) {
+                        tracing::info!(
+                            outbox,
+                            consumer,
+                            "the purge waits until the consumer has no lost or late events"
+                        );
+                    }
+                    continue;
+                }
+                Err(error) => Err(error),
+            };
+            is_waiting &= matter != RowKind::Sent;
+            match purged {
                 Ok(0) => {}
                 Ok(rows) => {
                     tracing::info!(outbox, ?matter, rows, "purged rows older than their retention period");
@@ -230,7 +250,7 @@ mod tests {
         let table = Table { drain: Some((STEPS, trigger)), ..Table::of(u64::MAX, usize::MAX) };
         let periods = RetentionPeriods { sent: Some(Duration::ZERO), attempts: None };
 
-        purge("outbox", &table, periods, stop).await;
+        repeat_passes("outbox", &table, periods, None, &PurgeFailures::default(), stop).await;
 
         assert_eq!(table.steps.lock().unwrap().len(), STEPS, "no batch may run after shutdown is requested");
     }

@@ -26,6 +26,7 @@ use crate::metrics::Registry;
 use crate::opening::{is_unavailable, retry_while_unavailable};
 use crate::pause::Pauses;
 use crate::retention::RetentionPeriods;
+use crate::retention::unapplied::UnappliedEvents;
 use crate::shutdown::shutdown;
 use crate::testing::Deliver;
 
@@ -404,7 +405,9 @@ impl<DB: Supported> Consign<DB> {
         // Describe the relay and the consumers, and start them.
         let table = outbox.table().clone();
         let pauses = Pauses::watch(table.database().clone().into());
-        let relay = RelaySpec::new(options, outbox, destinations, routes, pauses.clone());
+        let mut relay = RelaySpec::new(options, outbox, destinations, routes, pauses.clone());
+        let names = subscriptions.iter().map(|(name, _)| name.clone()).collect();
+        relay.unapplied = Some(Arc::new(UnappliedEvents::of_any_outbox(relay.home.clone(), names)));
         #[cfg(feature = "http")]
         let relay = providers::add_to_relay(&self.providers, relay, clock).await?;
         let wakeup = relay.wakeup.clone();

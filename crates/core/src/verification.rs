@@ -33,6 +33,7 @@ mod compaction;
 mod ledger;
 mod matching;
 mod progress;
+mod purge;
 mod round;
 mod summary;
 #[cfg(test)]
@@ -42,9 +43,16 @@ use ledger::{EventSpan, SpanLedger, SpanState};
 use matching::{MatchedTypes, RECORDS_KEPT, TOLERANCE};
 use progress::ProgressHistory;
 pub use progress::{PartitionOffsets, Progress};
+pub use purge::{LATE, PurgeLimit};
 pub use round::Round;
 use summary::ClosedCounts;
 pub use summary::Summary;
+
+/// Returns the name under which a [`Verification`] stores its results for one index of an outbox. An empty `index` gives
+/// the start of all names of that outbox.
+pub fn ledger_name(outbox: &str, index: &str) -> String {
+    format!("{outbox:?} {index}")
+}
 
 /// The place of an event in its outbox's index. Only the database can sort positions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -13,8 +13,7 @@
 //!   `exclusive_order` finds an outbox whose order exclusive mode cannot keep.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, `when` parses
 //!   times, `readiness` defines the lines of `/readyz`, `owner` addresses commands to the right service, and
-//!   [`output`] prints. `lookup_errors` classifies the errors of queries, and `stored_state` parses
-//!   the state that processes share.
+//!   [`output`] prints. `lookup_errors` classifies the errors of queries.
 
 pub mod age;
 pub mod changes;
@@ -43,7 +42,6 @@ pub mod relayed_tables;
 pub mod retry;
 pub mod schema_layout;
 pub mod status;
-mod stored_state;
 pub mod stuck;
 pub mod trace;
 pub mod waiting_pushes;

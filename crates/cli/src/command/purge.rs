@@ -30,7 +30,8 @@ const DAY: u64 = 86_400;
      purge --sent --older-than 7d --yes\n\nWithout --yes, the command only prints the number of matching \
      rows and the oldest timestamp. Ctrl-C stops after the current batch.\n\n--sent adapts its batch size \
      to hold locks for about 50 ms. An age below replay_horizon_days is rejected with exit code \
-     2.\n\n--markers deletes the deduplication records that keep a late duplicate from being applied again. \
+     2. While the verification shows lost or late events, the command deletes nothing from their outbox, and exits with \
+     1.\n\n--markers deletes the deduplication records that keep a late duplicate from being applied again. \
      An age below the configured horizon (publishing, consuming and replay together) is rejected with exit \
      code 2. After the purge, a message whose event is older than the cut-off is not applied, and appears \
      in `consign dead list`. An external consumer has no such protection, and applies the message again."

@@ -1,15 +1,18 @@
 //! The purge of an outbox, with its failures stored for `status` and `doctor`.
 
+use std::sync::Arc;
+
 use consign_core::problem::{Problem, ProblemKind};
 use consign_store::{Backend, Database, Outbox};
 
 use super::failures::PurgeFailures;
+use super::unapplied::UnappliedEvents;
 use super::{RetentionPeriods, repeat_passes};
 use crate::group::shard_subject;
 use crate::problems;
 use crate::shutdown::Shutdown;
 
-/// Like [`purge`](super::purge), and reports a problem while the purge keeps failing.
+/// Purges an outbox, and reports a problem while the purge keeps failing.
 pub struct ReportedPurge<B: Backend> {
     /// The name of the outbox.
     pub name: String,
@@ -17,6 +20,8 @@ pub struct ReportedPurge<B: Backend> {
     pub table: Outbox<B>,
     /// How long those rows are kept.
     pub periods: RetentionPeriods,
+    /// Protects the events that were not applied. Only a purge of sent events needs it.
+    pub unapplied: Option<Arc<UnappliedEvents>>,
     /// The database that stores the problem.
     pub home: Database,
     /// Whether the outbox is in another database than `home`.
@@ -26,7 +31,7 @@ pub struct ReportedPurge<B: Backend> {
 impl<B: Backend> ReportedPurge<B> {
     /// Purges every minute until shutdown.
     pub async fn run(self, shutdown: Shutdown) {
-        let Self { name, table, periods, home, is_shard } = &self;
+        let Self { name, table, periods, unapplied, home, is_shard } = &self;
         let table_name = table.mapping().table().as_str();
         let subject = if *is_shard { shard_subject(table_name, name) } else { table_name.to_owned() };
 
@@ -37,7 +42,7 @@ impl<B: Backend> ReportedPurge<B> {
             home.report_problem(&reporter, &problem, duration).await
         };
         tokio::join!(
-            repeat_passes(name, table, *periods, &failures, shutdown.clone()),
+            repeat_passes(name, table, *periods, unapplied.as_deref(), &failures, shutdown.clone()),
             problems::report(current, write, shutdown)
         );
     }

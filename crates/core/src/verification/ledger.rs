@@ -198,8 +198,8 @@ impl EventSpan {
         }
     }
 
-    /// Returns whether the counters cover all sent events. They may not if the span was stored by an earlier
-    /// release, which drops the field `found`.
+    /// Returns whether the counters cover all sent events. They may not if the span was stored without
+    /// the field `found`.
     pub(super) const fn has_found_counts(&self) -> bool {
         self.found.matched + self.found.failed + self.found.not_needed + self.without_record() >= self.sent
     }

@@ -21,7 +21,6 @@ use serde::{Deserialize, Serialize};
 
 use super::outbox_names::OutboxNames;
 use super::unless_missing;
-use crate::stored_state;
 
 /// Stored as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +77,7 @@ impl ChangeHistory {
     /// Fails with [`StoreError::Data`] if the entry cannot be parsed.
     pub async fn read(database: &Database) -> Result<(VersionedEntry, Self), StoreError> {
         let entry = VersionedEntry::read(database, EntrySubject::Consumers).await?;
-        let history = stored_state::parse(EntrySubject::Consumers, entry.text.as_deref())?;
+        let history = EntrySubject::Consumers.parse(entry.text.as_deref())?;
         Ok((entry, history))
     }
 

@@ -37,6 +37,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign::retention::unapplied::UnappliedEvents;
 use consign_config::parts::Store;
 use consign_config::{Config, routing_digest};
 use consign_core::ports::StoreError;
@@ -73,6 +74,12 @@ const SPANS_MAX: usize = 4096;
 /// How long events stay unread while an external consumer has no record at all. Its verification then starts
 /// afresh.
 const FIRST_RECORD_WAIT: Duration = Duration::from_hours(12);
+
+/// Returns the reader with which a purge finds the events that the config's consumers have not applied.
+pub fn unapplied_events(config: &Arc<Config>, home: &Database) -> UnappliedEvents {
+    let config = Arc::clone(config);
+    UnappliedEvents::by_outbox(home.clone(), move || report::verifiable_names(&config))
+}
 
 /// Verifies the consumers of one config.
 pub struct Verifier {

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::RelayedTable;
-use crate::stored_state;
 
 /// The tables are in the order of their first record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,7 +26,7 @@ struct StoredTable {
 impl Entry {
     /// Fails if the text does not even show which tables it describes.
     pub(super) fn parse(text: Option<&str>) -> Result<Self, StoreError> {
-        stored_state::parse(EntrySubject::Destinations, text)
+        EntrySubject::Destinations.parse(text)
     }
 
     pub(super) fn to_text(&self) -> String {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
+use serde::de::DeserializeOwned;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::rendered::Sql;
@@ -35,8 +36,27 @@ pub enum EntrySubject<'a> {
 }
 
 impl EntrySubject<'_> {
-    /// Returns the value of the column `subject`.
-    pub fn name(self) -> String {
+    /// Parses the JSON of an entry, or returns the default if nothing is stored.
+    ///
+    /// An entry that cannot be parsed never counts as absent, because it may hold reported losses, or a change that makes
+    /// a replay unsafe. It is a [`StoreError::Data`], and must stay in its row: a later version may have written it.
+    pub fn parse<T: DeserializeOwned + Default>(self, text: Option<&str>) -> Result<T, StoreError> {
+        let Some(text) = text else { return Ok(T::default()) };
+        serde_json::from_str(text).map_err(|error| {
+            let content = match self {
+                Self::Verification(_) => "the consumer's reported and accepted losses",
+                Self::Consumers => "the earlier names and keys of all consumers",
+                Self::Destinations => "which service relays each outbox",
+            };
+            StoreError::Data(format!(
+                "the row of consign_process with the subject {:?} cannot be parsed ({error}). If a later version of \
+                 consign has written it, use that version. Otherwise restore the row, or delete it to forget {content}",
+                self.name()
+            ))
+        })
+    }
+
+    fn name(self) -> String {
         match self {
             Self::Verification(consumer) => format!("verification {consumer}"),
             Self::Consumers => "consumers".into(),
@@ -46,7 +66,8 @@ impl EntrySubject<'_> {
 
     fn retention(self) -> Duration {
         let days = match self {
-            Self::Verification(_) => 7,
+            // Reported losses must outlast a long stop of all processes, or the next purge would delete their events.
+            Self::Verification(_) => 90,
             Self::Consumers | Self::Destinations => 30 * 365,
         };
         Duration::from_hours(days * 24)

@@ -1,7 +1,10 @@
 //! `consign purge --sent`: deletes the sent events and the results of HTTP calls that are older than their retention.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Context, bail};
+use consign::retention::unapplied::{Purgeable, UnappliedEvents};
 use consign_config::parts::Store;
 use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_config::{Config, OutboxConfig};
@@ -9,6 +12,7 @@ use consign_core::finding::counted;
 use consign_core::ports::StoreError;
 use consign_operations::age;
 use consign_operations::output::{self, Exit, Progress};
+use consign_operations::reconcile::continuous::unapplied_events;
 use consign_store::operators::local_time::LocalTimes;
 use consign_store::outbox::maintenance::retention::{Expired, PurgePage, run_purge_step};
 use consign_store::retention::Retention;
@@ -85,11 +89,16 @@ pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
     };
 
     let store = open_store_for_outboxes(config).await?;
+    let unapplied = unapplied_events(&Arc::new(config.clone()), &store.home);
     let pace = BatchPace::new(None)?;
     let mut totals = PurgeTotals { finished: true, ..PurgeTotals::default() };
     let mut has_failure = false;
     for (outbox, age) in &ages {
-        match purge_outbox(&store, outbox, *age, purge, &pace, &mut totals).await {
+        let purging = async {
+            let age = purgeable_age(&unapplied, outbox, *age).await?;
+            purge_outbox(&store, outbox, age, purge, &pace, &mut totals).await
+        };
+        match Box::pin(purging).await {
             Ok(finished) => totals.finished = finished,
             Err(error) if ages.len() == 1 => return Err(error),
             Err(error) => {
@@ -126,6 +135,22 @@ fn sent_retention(config: &Config, outbox: &OutboxConfig, purge: &Purge) -> Resu
         ));
     }
     Ok(age)
+}
+
+/// Raises `age` to keep the events that consumers still wait for. Fails while events are lost or late.
+async fn purgeable_age(
+    unapplied: &UnappliedEvents,
+    outbox: &OutboxConfig,
+    age: Duration,
+) -> anyhow::Result<Duration> {
+    let purgeable = unapplied.purgeable(&outbox.name, age).await;
+    match purgeable.context("cannot check whether the events were applied")? {
+        Purgeable::OlderThan(age) => Ok(age),
+        Purgeable::AfterConsumer(consumer) => bail!(
+            "no sent event is purged, because {consumer:?} has not applied events that are lost or late, and their rows \
+             may be the last copies: run `consign status`, and let the consumer catch up, or repair or accept the loss"
+        ),
+    }
 }
 
 /// Purges or counts the rows of one outbox. Returns `false` if a signal interrupted the work.

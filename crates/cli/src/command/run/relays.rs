@@ -12,6 +12,7 @@ use consign::metrics::counters;
 use consign::partitions::{Partitioned, RelayOutbox};
 use consign::relay::RelaySettings;
 use consign::reload::{Changes, ReloadTrigger, reload};
+use consign::retention::unapplied::UnappliedEvents;
 use consign::service::assembly::{Ended, RelaySpec, ServiceSpec};
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::Wakeup;
@@ -23,6 +24,7 @@ use consign_config::{Config, OutboxConfig, Sharing};
 use consign_core::ports::StoreError;
 use consign_dashboard::Dashboard;
 use consign_operations::reconcile::continuous::baseline::record_baselines;
+use consign_operations::reconcile::continuous::unapplied_events;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -40,6 +42,7 @@ pub struct Relays<'b> {
     dashboard: Arc<Dashboard>,
     clock: ProcessClock,
     group: Arc<RelayGroup>,
+    unapplied: Arc<UnappliedEvents>,
     config: Arc<Config>,
     store: Store,
     /// The relays of the config's outboxes, by name.
@@ -74,6 +77,7 @@ impl<'b> Relays<'b> {
             dashboard: Arc::clone(dashboard),
             clock,
             group: Arc::default(),
+            unapplied: Arc::new(unapplied_events(config, &store.home)),
             config: Arc::clone(config),
             store,
             handles: BTreeMap::new(),
@@ -186,6 +190,7 @@ impl<'b> Relays<'b> {
         let opened = checked.map_or_else(|| open_relayed(store, config, outbox), Ok)?;
         let mut spec = describe_relay(self.broker, config, store, outbox, opened.clone());
         spec.group = Arc::clone(&self.group);
+        spec.unapplied = Some(Arc::clone(&self.unapplied));
         spec.options.settings = settings(config);
         // Shared tasks do these.
         spec.options.purges_attempts = false;

@@ -117,6 +117,7 @@ impl SharedTasks {
             name: outbox.name.clone(),
             table: handle.outbox.table().clone(),
             periods: RetentionPeriods { sent: None, attempts: Some(config.attempts.retention) },
+            unapplied: None,
             home: store.home.clone(),
             is_shard: outbox.database.is_some(),
         };

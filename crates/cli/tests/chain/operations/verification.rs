@@ -24,6 +24,7 @@ mod healthy;
 mod losses;
 mod push_records;
 mod reprocessed;
+mod retention;
 mod unparsable;
 mod upgrade;
 

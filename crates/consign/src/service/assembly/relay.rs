@@ -38,6 +38,7 @@ use crate::relay::RelayRuntime;
 use crate::reload::Reload;
 use crate::retention::RetentionPeriods;
 use crate::retention::reported::ReportedPurge;
+use crate::retention::unapplied::UnappliedEvents;
 use crate::shutdown::Shutdown;
 use crate::wakeup::Wakeup;
 
@@ -63,6 +64,8 @@ pub struct RelaySpec<B = Database> {
     pub group: Arc<RelayGroup>,
     /// Whether the outbox is in another database than `home`.
     pub is_shard: bool,
+    /// The results of verification, which limit the purge of sent events.
+    pub unapplied: Option<Arc<UnappliedEvents>>,
 }
 
 impl<B: Backend> RelaySpec<B> {
@@ -85,6 +88,7 @@ impl<B: Backend> RelaySpec<B> {
             reload: Reload::default(),
             group: Arc::default(),
             is_shard: false,
+            unapplied: None,
         }
     }
 
@@ -145,7 +149,14 @@ impl<B: Backend> RelaySpec<B> {
         let table = self.outbox.table().clone();
         let attempts = self.options.retention.attempts.filter(|_| self.options.purges_attempts);
         let periods = RetentionPeriods { attempts, ..self.options.retention };
-        let purge = ReportedPurge { name, table, periods, home: self.home.clone(), is_shard: self.is_shard };
+        let purge = ReportedPurge {
+            name,
+            table,
+            periods,
+            unapplied: self.unapplied.clone(),
+            home: self.home.clone(),
+            is_shard: self.is_shard,
+        };
         service.spawn_support(TaskKind::Purge, purge.run(shutdown).boxed());
     }
 

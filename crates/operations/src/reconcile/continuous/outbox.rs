@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::Context;
 use consign_core::event::{AMQP_PROPERTY_PREFIX, Event};
 use consign_core::verification::{
-    Declared, Observation, Page, Position, Range, RangeCount, Record, SentEvents,
+    Declared, Observation, Page, Position, Range, RangeCount, Record, SentEvents, ledger_name,
 };
 use consign_store::outbox::queries::sent_index::{SentIndex, SentRow};
 use tokio::sync::Mutex;
@@ -81,16 +81,16 @@ impl SentReader {
         let index =
             self.index.insert(index).as_ref().map_err(|why| UnreadableOutbox { sender, why: why.clone() })?;
         let newest = index.newest().await.map_err(|error| failure(error.into()))?;
-        let ledger = ledger_name(sender, index.identity());
+        let ledger = ledger_name(&sender.name, index.identity());
         Ok(SharedReads { sender, ledger, index, newest, rows_per_second, cache: Mutex::default() })
     }
 
     /// Returns whether a stored ledger is, or may be, the one of this outbox.
     pub fn owns(&self, ledger: &str) -> bool {
         match &self.index {
-            Some(Ok(index)) => ledger == ledger_name(&self.sender, index.identity()),
+            Some(Ok(index)) => ledger == ledger_name(&self.sender.name, index.identity()),
             Some(Err(_)) => false,
-            None => ledger.starts_with(&ledger_name(&self.sender, "")),
+            None => ledger.starts_with(&ledger_name(&self.sender.name, "")),
         }
     }
 }
@@ -101,10 +101,6 @@ async fn open_index(sender: &Sender) -> anyhow::Result<Result<SentIndex, NotVeri
         reason: format!("outbox {:?} has no index that lists its sent events by age: {remedy}", sender.name),
         is_failure: false,
     }))
-}
-
-fn ledger_name(sender: &Sender, identity: &str) -> String {
-    format!("{:?} {identity}", sender.name)
 }
 
 fn cannot_read(sender: &Sender) -> String {

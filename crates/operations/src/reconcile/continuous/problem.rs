@@ -7,11 +7,9 @@
 use std::time::Duration;
 
 use consign_core::printed::{printed_time, shell_option};
+use consign_core::verification::LATE;
 
 use super::report::VerificationReport;
-
-/// Events are late if they wait this much longer than expected.
-const LATE: Duration = Duration::from_mins(5);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VerificationProblem {

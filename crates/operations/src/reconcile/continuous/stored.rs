@@ -17,9 +17,7 @@ use consign_store::operators::entry::{EntrySubject, VersionedEntry};
 use consign_store::record::Audit;
 use serde::{Deserialize, Serialize};
 
-use crate::stored_state;
-
-/// Stored as JSON. Times are since the Unix epoch.
+/// Stored as JSON. Times are since the Unix epoch. `consign::retention::unapplied` reads two of the fields.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 #[expect(clippy::struct_excessive_bools, reason = "the fields are a stored format")]
@@ -73,7 +71,7 @@ impl Stored {
     pub async fn read(home: &Database, name: &str) -> Result<(VersionedEntry, Self), StoreError> {
         let subject = EntrySubject::Verification(name);
         let mut entry = VersionedEntry::read(home, subject).await?;
-        let stored = stored_state::parse(subject, entry.text.take().as_deref())?;
+        let stored = subject.parse(entry.text.take().as_deref())?;
         Ok((entry, stored))
     }
 
