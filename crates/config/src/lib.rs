@@ -181,7 +181,7 @@ impl Config {
     /// Returns whether the config needs the marker table: for its consumers, or for the handler of a consumer without a
     /// queue, in which the client packages store their markers.
     pub fn needs_markers(&self) -> bool {
-        self.consumes() || self.direct_consumers().next().is_some()
+        self.consumes() || self.direct_consumers().next().is_some() || !self.inbox.other_names.is_empty()
     }
 
     /// Returns the names under which the consumers and their handlers store markers. The `push_to` handler behind a
@@ -189,6 +189,7 @@ impl Config {
     pub fn marker_names(&self) -> BTreeSet<String> {
         let of_queues = self.consumers.iter().map(|consumer| consumer.consumer.name());
         let names = of_queues.chain(self.direct_consumers().map(|(name, _)| name));
+        let names = names.chain(self.inbox.other_names.iter().map(String::as_str));
         names.flat_map(|name| [name.to_owned(), format!("{name}:pushed")]).collect()
     }
 

@@ -246,11 +246,14 @@ sections! {
         /// The age at which a purge deletes markers. At least the horizon. Default: keep all markers.
         pub retention_days: Option<u64>,
         /// Purge the markers that are older than `retention_days`, once an hour. Otherwise only
-        /// `consign purge --markers` does. It has no effect in a config without consumers.
+        /// `consign purge --markers` does. It has no effect in a config without consumers or `other_names`.
         pub background_purge: bool,
-        /// Whose markers a purge deletes, in the background or by command. `"table"`: those of every service that
-        /// shares the table. `"own"`: those of this config's consumers, under the names `NAME` and `NAME:pushed`.
-        pub purge_scope: String = "table".into(),
+        /// Further consumer names under which this service writes markers, such as the inbox of a client package that has
+        /// no `[[consumer]]`. A purge deletes only the markers of these names and of the config's consumers.
+        pub other_names: Vec<String>,
+        /// `"own"` states that all other markers in the table belong to other services. Without it, `status` warns if
+        /// a purge finds that those accumulate.
+        pub purge_scope: Option<String>,
         /// How long an unhandled message waits before it becomes a dead letter. A message is unhandled if no
         /// consumer of its queue lists its type in `events`.
         pub unhandled_seconds: u64 = UnhandledPolicy::PATIENCE.as_secs(),

@@ -32,11 +32,13 @@ pub enum ProblemKind {
     OutboxPurgeFails,
     /// The background purge of the marker table keeps failing.
     MarkerPurgeFails,
+    /// The marker table keeps growing under consumer names that the purge does not cover.
+    MarkersNotPurged,
 }
 
 impl ProblemKind {
     /// Every kind.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::CannotRead,
         Self::PositionAsKey,
         Self::RejectedRows,
@@ -49,6 +51,7 @@ impl ProblemKind {
         Self::MarkedByOthers,
         Self::OutboxPurgeFails,
         Self::MarkerPurgeFails,
+        Self::MarkersNotPurged,
     ];
 
     /// Returns the code of the finding. It is also stored in tables, so do not change it.
@@ -66,6 +69,7 @@ impl ProblemKind {
             Self::MarkedByOthers => "source-marked-by-others",
             Self::OutboxPurgeFails => "outbox-purge-failing",
             Self::MarkerPurgeFails => "marker-purge-failing",
+            Self::MarkersNotPurged => "markers-not-purged",
         }
     }
 
@@ -191,6 +195,15 @@ impl Problem {
                 format!("the background purge keeps failing, so expired rows accumulate: {detail}"),
                 "fix the cause that the error names, such as a privilege, a foreign key or a trigger; the purge tries \
                  again by itself",
+            ),
+            ProblemKind::MarkersNotPurged => Finding::warning(
+                kind.code(),
+                subject,
+                format!(
+                    "old markers accumulate under names that the config does not list, so no purge deletes them: {detail}"
+                ),
+                "in [inbox], list the names of this service in other_names, or set purge_scope = \"own\" if they belong to \
+                 other services",
             ),
             ProblemKind::RejectedRows => Finding::error(
                 kind.code(),

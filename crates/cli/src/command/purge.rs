@@ -6,9 +6,11 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
+use consign::retention::markers::MarkerPurge;
 use consign::shutdown::shutdown;
 use consign_config::{Config, ConfigArguments, parts};
 use consign_core::finding::counted;
+use consign_core::problem::{Problem, ProblemKind};
 use consign_operations::age;
 use consign_operations::output::{self, Exit, Progress};
 use consign_store::operators::local_time::LocalTimes;
@@ -22,6 +24,8 @@ mod answers;
 mod sent;
 
 const DAY: u64 = 86_400;
+/// Outlasts the interval of a weekly purge.
+const GROWTH_SHOWN: Duration = Duration::from_hours(8 * 24);
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -31,7 +35,8 @@ const DAY: u64 = 86_400;
      rows and the oldest timestamp. Ctrl-C stops after the current batch.\n\n--sent adapts its batch size \
      to hold locks for about 50 ms. An age below replay_horizon_days is rejected with exit code \
      2. While the verification shows lost or late events, the command deletes nothing from their outbox, and exits with \
-     1.\n\n--markers deletes the deduplication records that keep a late duplicate from being applied again. \
+     1.\n\n--markers deletes the deduplication records of the config's own consumers, which keep a late \
+     duplicate from being applied again. \
      An age below the configured horizon (publishing, consuming and replay together) is rejected with exit \
      code 2. After the purge, a message whose event is older than the cut-off is not applied, and appears \
      in `consign dead list`. An external consumer has no such protection, and applies the message again."
@@ -118,7 +123,12 @@ fn marker_retention(config: &Config, arguments: &Arguments) -> Result<Duration, 
         "no retention is configured for markers: set retention_days under [inbox], or give --older-than, \
          such as 30d",
     )?;
-    if config.needs_markers() && retention < config.horizon.total() {
+    if !config.needs_markers() {
+        return Err("a purge deletes only the markers of the config's own consumers, and this config has none: use the \
+             consumers' config, or list their names in other_names under [inbox]"
+            .into());
+    }
+    if retention < config.horizon.total() {
         return Err(format!(
             "markers that are {} ({} s) old are still needed: duplicates of an event may arrive for {}, and \
              a duplicate is applied again if its marker is gone; give --older-than {}d or more, or lower \
@@ -179,8 +189,9 @@ async fn purge_markers(config: &Config, purge: &PurgeMarkers, json: bool) -> any
         }
     };
 
-    let report = store.inbox(config)?.purge_markers_while(purge, observe).await?;
-    let PurgeReport { examined, purged, undated, pages, finished } = report;
+    let markers = store.marker_purge(config, purge.retention)?;
+    let report = markers.inbox.purge_markers_while(purge, observe).await?;
+    let PurgeReport { examined, purged, undated, pages, finished, .. } = report;
     if json {
         output::print_json(&json!({
             "older_than_seconds": purge.retention.as_secs(), "purged": purged, "examined": examined,
@@ -196,6 +207,7 @@ async fn purge_markers(config: &Config, purge: &PurgeMarkers, json: bool) -> any
 
     warn_undated(undated);
     if finished {
+        report_growth(&markers, &report).await;
         return Ok(Exit::Fine);
     }
     eprintln!(
@@ -203,6 +215,20 @@ async fn purge_markers(config: &Config, purge: &PurgeMarkers, json: bool) -> any
         counted(purged, "marker")
     );
     Ok(Exit::Failed)
+}
+
+/// Warns of the markers that the purge has left to grow, also in `status`. Ends an earlier warning if there are none.
+async fn report_growth(markers: &MarkerPurge, report: &PurgeReport) {
+    let (problem, duration) = match markers.growth_problem(report) {
+        Some(problem) => {
+            let finding = problem.finding();
+            eprintln!("warning: {}; {}", output::printable(&finding.text), finding.fix);
+            (problem, GROWTH_SHOWN)
+        }
+        None => (Problem::new(ProblemKind::MarkersNotPurged, &markers.table, ""), Duration::ZERO),
+    };
+    // The purge has succeeded, and its account need not be allowed to store a problem.
+    let _ = markers.home.report_problem("purge command", &problem, duration).await;
 }
 
 fn warn_undated(undated: u64) {

@@ -31,7 +31,6 @@ use consign::consumer::ConsumerEnd;
 use consign::faults;
 use consign::idempotency::{self, Idempotency};
 use consign::metrics::counters;
-use consign::retention::markers::purge_markers;
 use consign::service::assembly::{Ended, Service};
 use consign::shutdown::{Shutdown, shutdown};
 use consign_core::finding::{Finding, Severity};
@@ -235,10 +234,8 @@ async fn run_parts(
     start_sampling(config, role, &opened, &broker, dashboard, &mut monitoring)?;
 
     if let Some(retention) = config.background_marker_retention() {
-        let inbox = store.inbox(config)?;
-        let home = store.home.clone();
-        let table = config.inbox.table.clone();
-        monitoring.spawn(async move { match purge_markers(&inbox, &home, &table, retention).await {} });
+        let purge = store.marker_purge(config, retention)?;
+        monitoring.spawn(async move { match purge.run().await {} });
     }
     // Delete the expired records of an idempotent API in the background.
     let mut purging = JoinSet::new();

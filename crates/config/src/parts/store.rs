@@ -16,6 +16,7 @@ use std::sync::{Arc, OnceLock};
 use anyhow::Context;
 use consign::group::shard_subject;
 use consign::pause::Pauses;
+use consign::retention::markers::MarkerPurge;
 use consign_core::ports::StoreError;
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::relay::Order;
@@ -161,10 +162,22 @@ impl Store {
         if let Some(outbox) = config.outboxes.iter().find(|outbox| outbox.database.is_none()) {
             inbox = inbox.with_outbox(outbox_mapping(outbox)?);
         }
-        if config.inbox.purges_own_markers_only {
-            inbox = consign_store::inbox::purge::limit_purges(inbox, config.marker_names());
-        }
-        Ok(inbox)
+        Ok(consign_store::inbox::purge::limit_purges(inbox, config.marker_names()))
+    }
+
+    /// Describes the purge of this config's markers that are older than `retention`.
+    pub fn marker_purge(
+        &self,
+        config: &Config,
+        retention: std::time::Duration,
+    ) -> anyhow::Result<MarkerPurge> {
+        Ok(MarkerPurge {
+            inbox: self.inbox(config)?,
+            home: self.home.clone(),
+            table: config.inbox.table.clone(),
+            retention,
+            is_shared: config.inbox.is_shared,
+        })
     }
 
     /// Fails if a consumer has `push_to` and the outbox cannot store pushed messages.
@@ -201,7 +214,7 @@ impl Store {
                             || problem.subject == shard_subject(table.as_str(), &outbox.name)
                     })
                 })
-            } else if problem.kind == ProblemKind::MarkerPurgeFails {
+            } else if matches!(problem.kind, ProblemKind::MarkerPurgeFails | ProblemKind::MarkersNotPurged) {
                 problem.subject == config.inbox.table
             } else if problem.kind == ProblemKind::UnboundQueue {
                 config.destinations.keys().any(|name| name.as_str() == problem.subject)

@@ -63,8 +63,10 @@ pub struct InboxConfig {
     pub retention: Option<Duration>,
     /// Whether running processes purge the records that are older than `retention`.
     pub purges_in_background: bool,
-    /// Whether a purge leaves the records of other services alone.
-    pub purges_own_markers_only: bool,
+    /// The names under which this service writes records without a consumer in the config.
+    pub other_names: Vec<String>,
+    /// Whether the config states that the records of all unknown names belong to other services.
+    pub is_shared: bool,
     /// The name of the outbox that stores the messages of `push_to`, if the config sets it.
     pub push_outbox: Option<String>,
     /// How far back operators may replay events.
@@ -188,8 +190,13 @@ pub fn read_inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
             "needs the age of the markers to purge: add retention_days = 30",
         );
     }
-    let is_own_scope =
-        checker.choice("inbox.purge_scope", &raw.purge_scope, &[("table", false), ("own", true)]);
+    if raw.purge_scope.as_ref().is_some_and(|scope| scope != "own") {
+        checker.reject(
+            "inbox.purge_scope",
+            "must be \"own\", because a purge never deletes the markers of other services: list any further names of \
+             this service in other_names",
+        );
+    }
     let replay_days: u64 = checker.within("inbox.replay_horizon_days", raw.replay_horizon_days, 0..=DAYS_MAX);
     let unhandled_patience =
         checker.seconds("inbox.unhandled_seconds", raw.unhandled_seconds, 0..=DAYS_MAX * 86_400);
@@ -198,7 +205,8 @@ pub fn read_inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
         columns: raw.columns,
         retention: retention_days.map(days),
         purges_in_background: raw.background_purge,
-        purges_own_markers_only: is_own_scope.unwrap_or_default(),
+        other_names: raw.other_names,
+        is_shared: raw.purge_scope.is_some(),
         push_outbox: raw.push_outbox,
         replay_horizon: days(replay_days),
         unhandled_patience,

@@ -66,7 +66,7 @@ pub(super) async fn marker_finding(config: &Config, store: &Store) -> Option<Fin
         "start consign, or look for \"cannot purge\" in its log; `consign purge --markers --yes` deletes them at once"
     } else {
         "set retention_days = 36500 in [inbox] to keep them on purpose; or, if no operation can return after 30 days, \
-         set retention_days = 30, background_purge = true and purge_scope = \"own\""
+         set retention_days = 30 and background_purge = true"
     };
     let text = format!("the table only grows: it still has markers that were written at {oldest}");
     Some(Finding::warning("table-only-grows", &config.inbox.table, text, fix))

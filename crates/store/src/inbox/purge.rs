@@ -49,6 +49,8 @@ struct MarkerPage {
     old: Vec<MarkerKey>,
     /// The timestamp of the oldest marker in `old`.
     oldest: Option<String>,
+    /// The consumer names outside the purge's scope, each with whether a marker is old.
+    others: BTreeSet<(String, bool)>,
     /// The key of the last marker examined.
     last: Option<MarkerKey>,
     /// Whether more markers may follow.
@@ -90,6 +92,7 @@ impl<D: Backend> Inbox<D> {
         let page_size = purge.page.clamp(1, PAGE_MAX);
         let mut report = PurgeReport::default();
         let mut announced = BTreeSet::new();
+        let mut others = BTreeSet::new();
         let mut after: Option<MarkerKey> = None;
         loop {
             let remaining = purge.limit.map_or(u64::MAX, |limit| limit.saturating_sub(report.purged));
@@ -103,6 +106,7 @@ impl<D: Backend> Inbox<D> {
                 .await?;
             report.examined += found.examined;
             report.undated += found.undated;
+            others.extend(found.others);
 
             // Record each consumer's cut-off once, before its first marker is deleted.
             let consumers = found.old.iter().map(|(consumer, _)| consumer.clone());
@@ -117,6 +121,9 @@ impl<D: Backend> Inbox<D> {
             }
 
             if !found.more {
+                let growing =
+                    others.iter().filter(|(name, is_old)| *is_old && others.contains(&(name.clone(), false)));
+                report.growing_names = growing.map(|(name, _)| name.clone()).collect();
                 report.finished = true;
                 return Ok(report);
             }
@@ -202,8 +209,12 @@ impl<D: Backend> Inbox<D> {
                     let key: MarkerKey = (row.get("consumer_name")?, row.get("business_key")?);
                     page.examined += 1;
                     let is_in_scope = scope.as_ref().is_none_or(|names| names.contains(&key.0));
-                    page.undated += u64::from(is_in_scope && row.get::<bool>("undated")?);
-                    if is_in_scope && row.get::<bool>("old")? {
+                    let (is_undated, is_old): (bool, bool) = (row.get("undated")?, row.get("old")?);
+                    page.undated += u64::from(is_in_scope && is_undated);
+                    if !is_in_scope && !is_undated {
+                        page.others.insert((key.0.clone(), is_old));
+                    }
+                    if is_in_scope && is_old {
                         page.old.push(key.clone());
                         let applied_at: String = row.get("applied_at")?;
                         page.oldest = page.oldest.take().into_iter().chain([applied_at]).min();

@@ -223,8 +223,10 @@ pub struct PurgePlan {
 }
 
 /// The result of a purge.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PurgeReport {
+    /// The consumer names outside the purge's scope that have both old and recent markers, and so keep growing.
+    pub growing_names: Vec<String>,
     /// Number of markers examined.
     pub examined: u64,
     /// Number of markers deleted.

@@ -10,8 +10,7 @@ pub fn sections(draft: &mut Draft) {
     draft.add(
         "\n# Consumers keep one deduplication record for each operation, forever. These lines would limit that table's\n\
          # size. The cost: an operation that is written again after 30 days, as in a backfill, is applied again.\n\
-         # [inbox]\n# retention_days = 30\n# background_purge = true\n\
-         # purge_scope = \"own\"    # keeps the records of other services",
+         # [inbox]\n# retention_days = 30\n# background_purge = true",
     );
     draft.add(
         "\n# Serves `consign health`, /readyz, /metrics and the web pages. Each process needs its own address.\n\

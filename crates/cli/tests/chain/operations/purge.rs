@@ -20,7 +20,8 @@ on_both! {
 super::on_sqlite! {
     purge_requires_a_target_and_an_age
     markers_are_purged_in_the_background_only_on_request
-    each_service_can_purge_only_its_own_markers
+    each_service_purges_only_its_own_markers
+    markers_that_no_purge_covers_are_a_problem_while_they_grow
     doctor_reports_tables_that_only_grow
     a_purge_that_keeps_failing_is_a_problem
     an_interrupted_purge_stops_between_batches_and_reports_progress
@@ -192,14 +193,13 @@ async fn markers_are_purged_in_the_background_only_on_request(deployment: Deploy
     assert_eq!(deployment.number(POINTS).await, 101);
 }
 
-async fn each_service_can_purge_only_its_own_markers(deployment: Deployment) {
+async fn each_service_purges_only_its_own_markers(deployment: Deployment) {
     const MARKERS: &str = "SELECT COUNT(*) FROM consumed_operation";
     for name in ["points-award", "points-award:pushed", "second", "third"] {
         let columns = "consumed_operation (consumer_name, business_key, applied_at)";
         deployment.run(&format!("INSERT INTO {columns} VALUES ('{name}', 'k', {{long_ago}})")).await;
     }
-    deployment
-        .append_config("\n[inbox]\nretention_days = 30\nbackground_purge = true\npurge_scope = 'own'\n");
+    deployment.append_config("\n[inbox]\nretention_days = 30\nbackground_purge = true\n");
     let second = deployment.copy_config("second.toml", |text| text.replace("points-award", "second"));
 
     let _first = Child::start("run", &deployment.config, &[]);
@@ -209,6 +209,36 @@ async fn each_service_can_purge_only_its_own_markers(deployment: Deployment) {
 
     assert_eq!(run_json(&["purge", "--markers", "--yes"], &deployment.config, 0)["purged"], 0);
     assert_eq!(deployment.lines("SELECT consumer_name FROM consumed_operation").await, ["third"]);
+}
+
+async fn markers_that_no_purge_covers_are_a_problem_while_they_grow(deployment: Deployment) {
+    const PURGE: &[&str] = &["purge", "--markers", "--yes"];
+    deployment
+        .run(
+            "INSERT INTO consumed_operation (consumer_name, business_key, applied_at) \
+             VALUES ('mails', 'old', {long_ago}), ('mails', 'new', {now}), ('removed', 'old', {long_ago})",
+        )
+        .await;
+    deployment.append_config("\n[inbox]\nretention_days = 30\nbackground_purge = true\n");
+    let config = &deployment.config;
+    let with = |key| deployment.copy_config("fixed.toml", |text| format!("{text}\n{key}\n"));
+
+    let purging = Child::start("run", config, &[]);
+    let problem = until_listed(config, "markers-not-purged").await;
+    assert!(problem["text"].as_str().unwrap().ends_with(": \"mails\""), "{problem}");
+    drain(purging).await;
+    deployment.run("DELETE FROM consign_process").await;
+
+    for (fix, purged) in [("purge_scope = 'own'", 0), ("other_names = ['mails']", 1)] {
+        run_command(PURGE, config).assert_stderr(0, &["\"mails\"", "other_names"]);
+        until_listed(config, "markers-not-purged").await;
+        assert_eq!(run_json(PURGE, &with(fix), 0)["purged"], purged);
+        assert_eq!(doctor_finding(config, "markers-not-purged"), None);
+    }
+    let without_consumers =
+        deployment.copy_parsed_config("relay.toml", |config| drop(config.remove("consumer")));
+    run_command(PURGE, &without_consumers).assert_rejected(2, &["other_names"]);
+    run_command(PURGE, &with("purge_scope = 'table'")).assert_rejected(2, &["other_names"]);
 }
 
 async fn doctor_reports_tables_that_only_grow(deployment: Deployment) {

@@ -296,6 +296,11 @@ pub fn summary_of(code: &str) -> Option<(HelpPage, &'static str, &'static str)> 
             "The purge of old markers keeps failing, so their table grows.",
             "过期去重记录的清理持续失败，该表会不断增长。",
         ),
+        "markers-not-purged" => (
+            Doctor,
+            "No purge covers the markers of some consumers, so their table grows.",
+            "部分消费者的去重记录不在清理范围内，该表会不断增长。",
+        ),
         "purge-cutoff-future" => (
             Doctor,
             "The cut-off of a marker purge is in the future, so new events become dead letters.",
