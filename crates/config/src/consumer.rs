@@ -203,7 +203,6 @@ fn consumer(
         checker.seconds(&format!("{key}.retry_delay_seconds"), raw.retry_delay_seconds, 0..=3600);
 
     let schema = schema(checker, &format!("{key}.schema"), raw.schema.take());
-    let has_version_conflicts = raw.guard.as_ref().is_some_and(|guard| guard.on_reused_version == "conflict");
     let guard = raw.guard.take().and_then(|raw| guard::guard(checker, &format!("{key}.guard"), raw));
     let gap_wait = guard.as_ref().and_then(|(_, wait)| *wait);
     let guard = guard.map(|(guard, _)| guard);
@@ -211,7 +210,6 @@ fn consumer(
     let declared = declared::declared(checker, key, name, raw, guard, context.inbox);
     let declared =
         if compares_content { declared.map(DeclaredConsumer::comparing_content) } else { declared };
-    let declared = declared.map(|consumer| consumer.with_version_conflicts(has_version_conflicts));
 
     let (source, queue) = source?;
     let reader = Reader {

@@ -200,7 +200,6 @@ pub struct Keyed<Tx, T> {
     key: KeyOf<T>,
     columns: Option<ColumnsOf<T>>,
     guard: Option<GuardOf<T>>,
-    conflicts_on_reused_version: bool,
     timeout: Duration,
     types: Types<Tx, T>,
 }
@@ -214,7 +213,6 @@ impl<Tx, T> Unkeyed<Tx, T> {
             key: Box::new(key),
             columns: None,
             guard: None,
-            conflicts_on_reused_version: false,
             timeout: DEFAULT_HANDLER_TIMEOUT,
             types: PhantomData,
         }
@@ -241,11 +239,9 @@ impl<Tx, T> Keyed<Tx, T> {
         self
     }
 
-    /// Records a conflict if a message has a new key and the version that the guard applied last. By default such a
-    /// message is skipped with a warning.
+    /// Changes nothing: a message with a new key and the version that the guard applied last is always a conflict.
     #[must_use]
-    pub const fn conflict_on_reused_version(mut self) -> Self {
-        self.conflicts_on_reused_version = true;
+    pub const fn conflict_on_reused_version(self) -> Self {
         self
     }
 
@@ -424,9 +420,5 @@ where
             Ok(Err(_)) => Err(std::io::Error::other("the handler panicked").into()),
             Err(_) => Err(std::io::Error::other(format!("the handler took longer than {limit:?}")).into()),
         }
-    }
-
-    fn conflicts_on_reused_version(&self) -> bool {
-        self.parts.keyed.conflicts_on_reused_version
     }
 }

@@ -107,7 +107,6 @@ pub struct DeclaredConsumer {
     /// See [`Self::with_ordered_pushes`].
     orders_pushes: bool,
     compares_content: bool,
-    conflicts_on_reused_version: bool,
     format: MessageFormat,
     on_tombstone: Option<OnTombstone>,
 }
@@ -120,7 +119,6 @@ pub struct DeclaredChange {
     /// The parameter values of each statement.
     values: Vec<Vec<Value>>,
     skipped: bool,
-    conflicts_on_reused_version: bool,
     /// The outbox event to append, if the consumer pushes its messages over HTTP.
     pushed: Option<Box<NewEvent>>,
 }
@@ -152,7 +150,6 @@ impl DeclaredConsumer {
                 handling: Handling::Statements,
                 orders_pushes: false,
                 compares_content: false,
-                conflicts_on_reused_version: false,
                 format: MessageFormat::default(),
                 on_tombstone: None,
             })
@@ -175,13 +172,6 @@ impl DeclaredConsumer {
     pub fn with_guard(self, guard: DeclaredGuard) -> Result<Self, InvalidGuard> {
         guard.check(&self.bindings)?;
         Ok(Self { guard: Some(guard), ..self })
-    }
-
-    /// Sets whether a message with a new key and the guard's last applied version is a conflict. See
-    /// [`Handler::conflicts_on_reused_version`].
-    #[must_use]
-    pub fn with_version_conflicts(self, conflicts_on_reused_version: bool) -> Self {
-        Self { conflicts_on_reused_version, ..self }
     }
 
     /// Skips messages in which one of the given bindings has one of the listed values. A skipped message
@@ -393,14 +383,7 @@ impl DeclaredConsumer {
 
         Ok((
             operation,
-            DeclaredChange {
-                consumer: Arc::clone(&self.name),
-                statements,
-                values,
-                skipped,
-                conflicts_on_reused_version: self.conflicts_on_reused_version,
-                pushed,
-            },
+            DeclaredChange { consumer: Arc::clone(&self.name), statements, values, skipped, pushed },
         ))
     }
 
@@ -448,7 +431,6 @@ impl DeclaredConsumer {
             values: statements.iter().map(|statement| statement.values(&fields)).collect(),
             skipped: statements.is_empty(),
             statements,
-            conflicts_on_reused_version: false,
             pushed: None,
         };
         Ok((operation, change))
@@ -477,10 +459,6 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
             tx.push(event.clone()).await?;
         }
         Ok(())
-    }
-
-    fn conflicts_on_reused_version(&self) -> bool {
-        self.conflicts_on_reused_version
     }
 
     /// If all operations run the same single statement, the store may execute it once for the whole batch.

@@ -48,12 +48,6 @@ pub enum Processed {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SkipWarning {
-    /// The key is new, and the version is the last applied one.
-    #[error(
-        "skipped a new operation that has the last applied version of its aggregate, as after a restore of the \
-         producer's database: set on_reused_version = \"conflict\" in the guard, and replay the event"
-    )]
-    ReusedVersion,
     /// An operator has reprocessed the conflict, and a newer version was applied first.
     #[error(
         "skipped a reprocessed conflict, because a newer version of its aggregate was applied first: correct the \
@@ -197,12 +191,6 @@ pub trait Handler<Tx>: Send + Sync {
         operation: &Operation,
         message: &Message,
     ) -> impl Future<Output = Result<(), HandlerError>> + Send;
-
-    /// Returns whether an operation with a new key and the [last applied version](crate::guard::Guard::has_last_version)
-    /// is a conflict, which an operator can reprocess. By default it is skipped with a warning.
-    fn conflicts_on_reused_version(&self) -> bool {
-        false
-    }
 
     /// Applies several operations in one transaction. An override must have the same effect as calling
     /// [`Handler::apply`] for each operation in order.

@@ -10,7 +10,6 @@ use consign_core::declared::{DeclaredChange, ExpectRows};
 use consign_core::delivery::Message;
 use consign_core::finding::counted;
 use consign_core::guard::{Guard, Verdict};
-use consign_core::inbox::Handler;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
 use consign_store::{Inbox, Transaction};
@@ -112,7 +111,7 @@ async fn run_steps(
         Err(error) => return classify_error(error).map(Some),
     }
     if let Some(guard) = &operation.guard
-        && let Some(held) = check_guard(tx, &operation.consumer, guard, change).await?
+        && let Some(held) = check_guard(tx, &operation.consumer, guard).await?
     {
         return Ok(Some(held));
     }
@@ -148,7 +147,6 @@ async fn check_guard<Tx: InboxTransaction>(
     tx: &mut Tx,
     consumer: &str,
     guard: &Guard,
-    change: &impl Handler<Tx>,
 ) -> Result<Option<Outcome>, StoreError> {
     let applied = match tx.lock_progress(consumer, &[&guard.aggregate]).await {
         Ok(mut applied) => applied.pop().flatten(),
@@ -156,9 +154,7 @@ async fn check_guard<Tx: InboxTransaction>(
     };
     Ok(match guard.judge(applied.as_ref()) {
         Verdict::Apply(_) => None,
-        Verdict::Stale
-            if change.conflicts_on_reused_version() && guard.has_last_version(applied.as_ref()) =>
-        {
+        Verdict::Stale if guard.has_last_version(applied.as_ref()) => {
             Some(Outcome::Conflict(format!("another key has this version of {}", guard.aggregate)))
         }
         Verdict::Stale => Some(Outcome::Stale),

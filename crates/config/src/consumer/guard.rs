@@ -49,12 +49,7 @@ pub fn guard(
         RuleChoice::Transition => &["version", "on_reused_version", "first", "gap_seconds"],
     };
     checker.forbid(key, inapplicable, &format!("does not apply to rule {word}: remove it"));
-    // Only validated here. The caller reads the value.
-    checker.choice(
-        &format!("{key}.on_reused_version"),
-        &raw.on_reused_version,
-        &[("skip", ()), ("conflict", ())],
-    );
+    checker.choice(&format!("{key}.on_reused_version"), &raw.on_reused_version, &[("conflict", ())]);
 
     let version = raw.version.map_or(VersionSource::Header, VersionSource::Binding);
     let (rule, wait) = match rule {

@@ -172,10 +172,9 @@ sections! {
         /// `apply_if_newer` and `sequential`: an integer binding. Default: the header
         /// `consign-aggregate-version`. A message without a version is dead-lettered.
         pub version: Option<String>,
-        /// `apply_if_newer` and `sequential`: the action for a message with a new key and the last applied version.
-        /// `"skip"` logs a warning. `"conflict"` records a conflict, which `consign conflicts resolve --reprocess`
-        /// applies.
-        pub on_reused_version: String = "skip".into(),
+        /// `apply_if_newer` and `sequential`: a message with a new key and the last applied version is a conflict, which
+        /// an operator can reprocess. There is no other value.
+        pub on_reused_version: String = "conflict".into(),
         /// `sequential`: the first version of each aggregate.
         pub first: i64 = 1,
         /// `sequential`: how long a message waits for the previous version before it is dead-lettered. At

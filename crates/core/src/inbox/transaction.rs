@@ -199,7 +199,7 @@ async fn check_guards<'a, Tx: InboxTransaction, H: Handler<Tx>>(
 /// same.
 ///
 /// An older version is skipped. With `has_last_version`, the operation reuses the aggregate's current version,
-/// which the handler may treat as a conflict. Such a conflict is applied once an operator has reprocessed it.
+/// which is a conflict. Such a conflict is applied once an operator has reprocessed it.
 async fn judge_stale<Tx: InboxTransaction, H: Handler<Tx>>(
     tx: &mut Tx,
     work: &Work<'_, H>,
@@ -214,7 +214,6 @@ async fn judge_stale<Tx: InboxTransaction, H: Handler<Tx>>(
         // After a purge, a duplicate of the last operation has no marker either.
         Err(Halt::Operation(..)) => skip(None),
         Err(halt) => Err(halt),
-        Ok(()) if !work.handler.conflicts_on_reused_version() => skip(Some(SkipWarning::ReusedVersion)),
         Ok(()) => Ok((!is_reprocessed).then(|| Processed::Conflict.into())),
     }
 }

@@ -391,8 +391,8 @@ pub fn effect(
         ConsumerState::Stale => {
             let guard = operation.and_then(|operation| operation.guard.as_ref());
             let text = if guard.is_some_and(|guard| guard.has_last_version(found.progress.as_ref())) {
-                "skipped, because the same version of the aggregate was already applied; unless this event's marker \
-                 was purged, its producer has reused the version"
+                "skipped, because the same version of the aggregate was already applied, and this event's marker may \
+                 have been purged"
             } else {
                 "skipped, because a newer version of the aggregate was already applied"
             };

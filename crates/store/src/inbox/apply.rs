@@ -5,6 +5,7 @@
 //! from a conflict.
 
 use consign_core::delivery::Message;
+use consign_core::event::REPROCESSED_HEADER;
 use consign_core::guard::Verdict;
 use consign_core::inbox::{ProcessError, Processed, cutoff};
 use consign_core::operation::Operation;
@@ -85,6 +86,7 @@ impl<D: SqlxBackend> Inbox<D> {
         let result = match insert_marker(session, &prepared, operation).await {
             Ok(Insertion::Inserted) => match apply_guard(session, &prepared, operation).await {
                 Ok(Processed::Applied) => self.check_cutoff(&operation.consumer, message).await,
+                Ok(Processed::Conflict) => self.judge_reused_version(session, operation, message).await,
                 other => other,
             },
             Ok(Insertion::Taken { error, .. }) => self
@@ -134,6 +136,29 @@ impl<D: SqlxBackend> Inbox<D> {
             return Err(NotApplied::Process(ProcessError::Handler(cutoff::REASON.into())));
         }
         Ok(Processed::Applied)
+    }
+
+    /// Handles a new key with the last applied version of its aggregate. The rule is that of `judge_stale` in the core.
+    async fn judge_reused_version(
+        &self,
+        session: &mut Session<'_>,
+        operation: &Operation,
+        message: &Message,
+    ) -> Result<Processed, NotApplied> {
+        match self.check_cutoff(&operation.consumer, message).await {
+            // After a purge, a duplicate of the last operation has no marker either.
+            Err(NotApplied::Process(ProcessError::Handler(_))) => return Ok(Processed::Stale),
+            checked => checked?,
+        };
+        if message.last_header(REPROCESSED_HEADER).is_some() {
+            return Ok(Processed::Applied);
+        }
+
+        // Remove the new marker, or the message would count as applied when an operator reprocesses it.
+        session.run(ROLL_BACK_TO_SAVEPOINT).await?;
+        let draft = ConflictDraft::of_reused_version(operation, message)?;
+        record::conflict(session, &draft, self.shared.outbox.as_ref()).await?;
+        Ok(Processed::Conflict)
     }
 
     /// Decides whether a taken key means a duplicate message or a conflict.
@@ -202,7 +227,7 @@ async fn insert_marker(
 }
 
 /// Checks the operation's guard, and saves the progress of its aggregate. A guard orders the messages of
-/// an aggregate by version or state, and reports an outdated message as stale.
+/// an aggregate by version or state, and reports an outdated message as stale, and a reused version as a conflict.
 async fn apply_guard(
     session: &mut Session<'_>,
     prepared: &PreparedInbox,
@@ -216,18 +241,8 @@ async fn apply_guard(
 
     let progress = match guard.judge(current.as_ref()) {
         Verdict::Apply(progress) => progress,
-        Verdict::Stale => {
-            if guard.has_last_version(current.as_ref()) {
-                tracing::warn!(
-                    consumer,
-                    key = operation.key,
-                    aggregate,
-                    "skipped an operation that has no marker and the last applied version of its aggregate: check \
-                     whether the producer has reused the version, as after a restore"
-                );
-            }
-            return Ok(Processed::Stale);
-        }
+        Verdict::Stale if guard.has_last_version(current.as_ref()) => return Ok(Processed::Conflict),
+        Verdict::Stale => return Ok(Processed::Stale),
         Verdict::Gap { expected, version } => {
             let aggregate = aggregate.to_owned();
             return Err(NotApplied::Process(ProcessError::Gap { aggregate, expected, version }));

@@ -121,8 +121,9 @@ async fn two_first_versions_of_an_aggregate_are_never_both_applied(place: Place)
         let mut results = Box::pin(in_parallel(consumers)).await;
         results.sort_unstable();
 
-        let stale = Processed::Stale;
-        assert_eq!(results, [Processed::Applied, stale, stale, stale], "{level}");
+        let reused = Processed::Conflict;
+        assert_eq!(results, [Processed::Applied, reused, reused, reused], "{level}");
+        assert_eq!(site.number("SELECT COUNT(*) FROM consign_conflict").await, 3);
         assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
     }
 }

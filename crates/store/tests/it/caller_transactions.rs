@@ -185,7 +185,7 @@ async fn a_rejected_operation_leaves_the_callers_transaction_unchanged(place: Pl
         tx.run("UPDATE points_account SET points = 5").await;
 
         let gap = tx.apply(&site, &step("step:3", 3)).await;
-        let stale = tx.apply(&site, &step("step:1b", 1)).await;
+        let stale = tx.apply(&site, &step("step:0", 0)).await;
         let long = tx.apply(&site, &award(&"k".repeat(129), 1)).await;
         let huge = tx.apply(&site, &award("order:9", 1 << 70)).await;
         let next = tx.apply(&site, &step("step:2", 2)).await;

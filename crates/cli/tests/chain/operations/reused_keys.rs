@@ -13,7 +13,6 @@ super::on_postgres! {
     a_reused_version_is_a_conflict_that_can_be_applied
 }
 super::on_sqlite! {
-    a_reused_version_is_skipped_with_a_warning_by_default
     a_reprocessed_version_never_overwrites_a_newer_one
     a_duplicate_whose_marker_was_purged_is_no_reused_version
 }
@@ -120,19 +119,9 @@ async fn a_reused_version_is_a_conflict_that_can_be_applied(deployment: Deployme
     assert_eq!([deployment.number(EFFECTS).await, deployment.number(CONFLICTS).await], [11, 0]);
 }
 
-async fn a_reused_version_is_skipped_with_a_warning_by_default(deployment: Deployment) {
-    let program = start_at_version_2(&deployment, &guard_of_guide().replace("on_reused_version", "#")).await;
-
-    insert_version(&deployment, "cancelled", 2, 10).await;
-
-    program.until_lines(WAIT_LIMIT, &["WARN", "cancelled", "on_reused_version"], 1).await;
-    assert_eq!([deployment.number(EFFECTS).await, deployment.number(CONFLICTS).await], [1, 0]);
-    deployment.until_sent(WAIT_LIMIT, 2).await;
-    assert!(run_trace(&["cancelled"], &deployment.config).mentions("reused the version"));
-}
-
 async fn a_reprocessed_version_never_overwrites_a_newer_one(deployment: Deployment) {
-    let guard = guard_of_guide().replace("\"apply_if_newer\"", "'sequential'\nfirst = 2");
+    let guard = guard_of_guide()
+        .replace("\"apply_if_newer\"", "'sequential'\nfirst = 2\non_reused_version = 'conflict'");
     let program = start_at_version_2(&deployment, &guard).await;
     insert_version(&deployment, "cancelled", 2, 10).await;
     deployment.until(WAIT_LIMIT, CONFLICTS, 1).await;
