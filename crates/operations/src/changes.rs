@@ -9,7 +9,6 @@
 
 use std::time::Duration;
 
-use anyhow::ensure;
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig, unhandled_name};
 use consign_core::event::Event;
@@ -86,7 +85,16 @@ pub(crate) async fn find_predecessor(
     Ok(history.predecessor_of(identity, &consumers).cloned())
 }
 
-/// Ends the warnings about a consumer's changes, and returns their descriptions.
+/// Returns the unconfirmed changes with which the config's own consumers would start. They must not start then.
+pub async fn changes_before_start(config: &Config, inbox: &Inbox) -> Result<Vec<Finding>, StoreError> {
+    let (history, now) = ChangeHistory::as_configured(config, inbox).await?;
+    let own = history.new_unconfirmed(now).filter(|change| !change.after.is_external());
+    let mut findings: Vec<Finding> = own.map(change_finding).collect();
+    findings.dedup();
+    Ok(findings)
+}
+
+/// Confirms a consumer's changes, whether or not it has started with them, and returns their descriptions.
 pub async fn confirm_changes(
     config: &Config,
     store: &Store,
@@ -99,13 +107,10 @@ pub async fn confirm_changes(
         let (entry, mut history) = ChangeHistory::read(&store.home).await?;
         // Compute, without storing it, the history that a start of the consumer with this config would leave.
         let updated = history.updated(&inbox, &consumers, |it| it.name == consumer, entry.now).await?;
-        // Until the restart, the earlier name and key still apply events, so the time of the change is unknown.
-        ensure!(
-            updated.changes == history.changes,
-            "consumer {consumer:?} does not run with this name and key yet: start it, and then confirm the change"
-        );
+        let mut confirmed: Vec<String> =
+            updated.new_unconfirmed(entry.now).map(ToString::to_string).collect();
+        history.announced.extend(updated.new_unconfirmed(entry.now).cloned());
 
-        let mut confirmed = Vec::new();
         for change in &mut history.changes {
             if change.after.is_named(config, consumer) && !change.is_confirmed {
                 change.is_confirmed = true;
@@ -113,6 +118,7 @@ pub async fn confirm_changes(
             }
         }
 
+        confirmed.dedup();
         let action = Some((audit, "change_confirm", consumer));
         if confirmed.is_empty() || entry.replace(&store.home, &history.to_json(), action).await? {
             return Ok(confirmed);

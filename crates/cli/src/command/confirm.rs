@@ -1,7 +1,7 @@
-//! `consign confirm`: ends the warning about a consumer that has changed its name or key.
+//! `consign confirm`: allows a consumer to run with a new name or key.
 //!
 //! Markers are stored by consumer name and business key. After a change of either, the consumer would apply an old
-//! event again, so `consign status` warns until an operator confirms that the change is intended.
+//! event again, so it does not start until an operator confirms that the change is intended.
 
 use consign_config::{ConfigArguments, parts};
 use consign_operations::changes::confirm_changes;
@@ -12,8 +12,8 @@ use crate::actor::ActorArguments;
 
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign confirm --consumer points --note TICKET-812\n\nRun this command after the \
-         consumer has started with its new name or key. It only ends the warning. The consumer still does not \
+    after_help = "Examples:\n  consign confirm --consumer points --note TICKET-812\n\nRun this command with the \
+         new config, before you deploy it: a consumer does not start with a new name or key until then. The consumer still does not \
          recognize the events from before the change, so their replay still needs --force."
 )]
 pub struct Arguments {

@@ -199,8 +199,12 @@ async fn run_parts(
     if role.consumes() && config.consumes() {
         // The tasks below start together, and could take every connection that the server admits.
         let mut shutdown = controls.shutdown.clone();
+        let prepare = async {
+            keep_handler_connection(&opened.store.home).await;
+            changes::refuse_unconfirmed(config, &opened.store).await
+        };
         tokio::select! {
-            () = keep_handler_connection(&opened.store.home) => {}
+            prepared = Box::pin(prepare) => prepared?,
             () = shutdown.requested() => return Ok(Exit::Fine),
         }
     }

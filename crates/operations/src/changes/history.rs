@@ -2,8 +2,8 @@
 //!
 //! A consumer finds its markers by its name and key, so after a change to either it could apply an old event again.
 //! When a consumer starts, its [`ConsumerIdentity`] is compared with the stored ones. If it replaces an identity
-//! that has markers, the history gains an [`IdentityChange`]. The parent module warns of that change until an
-//! operator confirms it, and [`super::crossing`] checks replays against it, also after the confirmation.
+//! that has markers, the history gains an [`IdentityChange`]. An operator must confirm that change before the start, or,
+//! if consign does not run the consumer, to end a warning. [`super::crossing`] checks replays against every change.
 //!
 //! All services of a database share one history, which is an entry of `consign_process`.
 
@@ -29,6 +29,10 @@ pub struct ChangeHistory {
     /// The identities that have started and were not replaced. A consumer has one for each queue that it has read.
     consumers: BTreeSet<ConsumerIdentity>,
     pub changes: Vec<IdentityChange>,
+    /// The changes that an operator has confirmed, and with which no consumer has started yet. Until then, the earlier
+    /// name and key may still apply events, so the time of such a change is unknown.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub announced: Vec<IdentityChange>,
     /// The consumers whose queue another one has taken over, with or without markers.
     pub replaced_names: BTreeSet<String>,
     /// The previous name of each consumer that has taken over a queue.
@@ -113,13 +117,20 @@ impl ChangeHistory {
                         before: before.clone(),
                         after: consumer.clone(),
                         at: now,
-                        is_confirmed: false,
+                        is_confirmed: self.announced.iter().any(|change| change.leads(before, consumer)),
                     });
                 }
             }
             next.insert(consumer);
         }
+        next.announced
+            .retain(|change| next.consumers.iter().any(|known| known.has_same_markers(&change.before)));
         Ok(next)
+    }
+
+    /// Returns the unconfirmed changes that [`Self::updated`] has added for the time `now`.
+    pub fn new_unconfirmed(&self, now: Duration) -> impl Iterator<Item = &IdentityChange> {
+        self.changes.iter().filter(move |change| change.at == now && !change.is_confirmed)
     }
 
     /// Returns the identities that have handled messages which `consumer` now handles under another name or key.
@@ -191,7 +202,7 @@ impl ChangeHistory {
         self.replaced_names.remove(&consumer.name);
         // A consumer that returns to an earlier name and key finds their markers again.
         self.changes.retain(|IdentityChange { before, after, .. }| {
-            let is_back = before.has_name_of(consumer) && !before.has_other_key(consumer);
+            let is_back = before.has_same_markers(consumer);
             !(is_back && (after.has_name_of(consumer) || before.shares_queue(consumer)))
         });
     }
@@ -244,6 +255,10 @@ impl ConsumerIdentity {
         self.has_name_of(other) && self.shares_queue(other)
     }
 
+    fn has_same_markers(&self, other: &Self) -> bool {
+        self.has_name_of(other) && !self.has_other_key(other)
+    }
+
     fn has_other_key(&self, other: &Self) -> bool {
         !self.is_external() && !other.is_external() && self.key != other.key
     }
@@ -253,6 +268,12 @@ impl QueueIdentity {
     pub fn new(destination: &DestinationConfig, name: &str) -> Self {
         let scope = destination.identity().or_else(|| destination.topic_of(name).map(str::to_owned));
         Self { broker: destination.kind().to_owned(), scope, name: name.to_owned() }
+    }
+}
+
+impl IdentityChange {
+    fn leads(&self, from: &ConsumerIdentity, to: &ConsumerIdentity) -> bool {
+        self.before.has_same_markers(from) && self.after.has_same_markers(to)
     }
 }
 

@@ -1,4 +1,5 @@
-//! Records the names and keys of the consumers at startup, and logs the config changes that endanger events.
+//! Refuses a consumer whose new name or key is not confirmed, records the others, and logs the config changes that
+//! endanger events.
 //!
 //! A consumer with a new name or business key no longer finds its old markers, so it could apply an event twice. A
 //! changed route can divert events from a consumer that needs them. The crate `operations` detects both.
@@ -14,17 +15,39 @@ use consign_config::parts::Store;
 use consign_config::parts::store::connect::with_outboxes_of;
 use consign_core::ports::StoreError;
 use consign_operations::changes::routes::{diverted_applied_types, diverted_declared_types};
-use consign_operations::changes::{consumer_changes, record_consumers, record_outboxes};
+use consign_operations::changes::{
+    changes_before_start, consumer_changes, record_consumers, record_outboxes,
+};
 use consign_store::Inbox;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use super::{Controls, ProcessRole, log_findings};
+use crate::command::usage::usage;
 use crate::reload::Reloads;
 
 /// The consumers start after this time even if the database has not recorded them yet.
 const RECORD_WAIT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Fails with a usage error if a consumer would start with a new name or key that no operator has confirmed. Waits for an
+/// unavailable database.
+pub(super) async fn refuse_unconfirmed(config: &Config, store: &Store) -> anyhow::Result<()> {
+    let inbox = store.inbox(config)?;
+    let changes = loop {
+        match changes_before_start(config, &inbox).await {
+            Ok(changes) => break changes,
+            Err(StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::CommitUnknown(_)) => {
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+            // `check_consumers` logs this error, and `status` shows it.
+            Err(StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_)) => return Ok(()),
+        }
+    };
+    let lines: Vec<String> =
+        changes.iter().map(|change| format!("{}: {}", change.text, change.fix)).collect();
+    if lines.is_empty() { Ok(()) } else { Err(usage(lines.join("\n"))) }
+}
 
 /// Starts the checks in `tasks`, and waits until the consumers are recorded. A failed check stops nothing.
 pub(super) async fn watch(

@@ -64,6 +64,10 @@ async fn park_message(shop: &Deployment) {
     shop.run("INSERT INTO points_account VALUES (8, 0)").await;
 }
 
+fn confirm(shop: &Deployment, consumer: &str) {
+    run_command(&["confirm", "--consumer", consumer], &shop.config).assert_stdout(0, &["confirmed"]);
+}
+
 /// Returns the codes of the changes in `status`.
 fn warnings(shop: &Deployment) -> Vec<String> {
     let status = run_json(&["status"], &shop.config, 0);
@@ -80,7 +84,7 @@ fn route_to_provider(shop: &Deployment, event_type: &str, url: &str) {
     set_up(&shop.config);
 }
 
-async fn a_rename_is_reported_and_stops_a_replay(database: Database) {
+async fn a_rename_needs_a_confirmation_and_stops_a_replay(database: Database) {
     let shop = shop(database).await;
     park_message(&shop).await;
     shop.replace_in_config(NAME, NEW_NAME);
@@ -89,11 +93,18 @@ async fn a_rename_is_reported_and_stops_a_replay(database: Database) {
     // The new config is not deployed yet.
     assert_eq!(warnings(&shop), ["consumer-changed", "parked-without-owner"]);
     replay("e-1").assert_rejected(2, &[r#""loyalty" has replaced "points""#, "--force"]);
-    run_command(&["confirm", "--consumer", "loyalty"], &shop.config).assert_rejected(1, &["start it"]);
+    shop.run("UPDATE outbox_event SET status = 'NEW' WHERE event_id = 'e-1'").await;
+    for command in ["run", "consume"] {
+        run_command(&[command], &shop.config)
+            .assert_stderr(2, &["former_name = \"points\"", "consign confirm"]);
+    }
+    assert_eq!([shop.points(7).await, shop.count_status("NEW").await], [10, 1]);
+    shop.run("UPDATE outbox_event SET status = 'SENT' WHERE event_id = 'e-1'").await;
 
+    confirm(&shop, "loyalty");
+    assert_eq!(warnings(&shop), ["parked-without-owner"]);
     let program = start(&shop).await;
     program.until_logged(WAIT_LIMIT, "parked-without-owner").await;
-    assert_contains(&program.log(), &["consumer-changed"]);
     drain(program).await;
     pay(&shop, 2).await;
     replay("e-1").assert_rejected(2, &["e-1 a second time"]);
@@ -101,26 +112,48 @@ async fn a_rename_is_reported_and_stops_a_replay(database: Database) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rename_is_reported_and_stops_a_replay_on_sqlite() {
-    a_rename_is_reported_and_stops_a_replay(Database::Sqlite).await;
+async fn a_rename_needs_a_confirmation_and_stops_a_replay_on_sqlite() {
+    a_rename_needs_a_confirmation_and_stops_a_replay(Database::Sqlite).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL"]
-async fn a_rename_is_reported_and_stops_a_replay_on_mysql() {
-    a_rename_is_reported_and_stops_a_replay(Database::MySql).await;
+async fn a_rename_needs_a_confirmation_and_stops_a_replay_on_mysql() {
+    a_rename_needs_a_confirmation_and_stops_a_replay(Database::MySql).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
-async fn a_rename_is_reported_and_stops_a_replay_on_postgres() {
-    a_rename_is_reported_and_stops_a_replay(Database::Postgres).await;
+async fn a_rename_needs_a_confirmation_and_stops_a_replay_on_postgres() {
+    a_rename_needs_a_confirmation_and_stops_a_replay(Database::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_confirmation_allows_only_its_own_change_and_dates_it_from_the_start() {
+    let shop = shop(Database::Sqlite).await;
+    let original = shop.read_config();
+    let with_key = |key| shop.write_config(&original.replace("order:{order_id}", key));
+    with_key("paid:{order_id}");
+    confirm(&shop, "points");
+
+    // The earlier config still runs.
+    shop.write_config(&original);
+    pay(&shop, 2).await;
+    with_key("other:{order_id}");
+    run_command(&["run"], &shop.config).assert_stderr(2, &["changed its key"]);
+    with_key("paid:{order_id}");
+    pay(&shop, 3).await;
+
+    run_command(&["replay", "--id", "e-2"], &shop.config).assert_rejected(2, &["changed its key"]);
+    shop.write_config(&original);
+    run_command(&["run"], &shop.config).assert_stderr(2, &["changed its key"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_dashboard_refuses_a_replay_across_a_rename() {
     let shop = shop(Database::Sqlite).await;
     shop.replace_in_config(NAME, NEW_NAME);
+    confirm(&shop, "loyalty");
     shop.write_file("mei.token", "the-token-of-an-operator");
     shop.append_config("[dashboard]\nlisten = '127.0.0.1:0'\ntoken = [{ name = 'mei', file = 'mei.token', role = 'operator' }]");
     let program = Child::start("run", &shop.config, &[]);
@@ -129,13 +162,14 @@ async fn the_dashboard_refuses_a_replay_across_a_rename() {
     let response = client.on_a_page().post("/event?id=e-1", "action=replay").await;
 
     assert_contains(&response.body, &["has replaced", "--force"]);
-    assert_eq!(shop.audit_log().await, []);
+    assert_eq!(shop.audit_log().await.len(), 1, "only the confirmation is logged");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repair_across_a_rename_needs_its_own_flag() {
     let shop = shop(Database::Sqlite).await;
     shop.replace_in_config(NAME, NEW_NAME);
+    confirm(&shop, "loyalty");
     drain(start(&shop).await).await;
     let repair = ["reconcile", "--grace", "0s", "--repair", "--yes", "--force"];
 
@@ -159,6 +193,7 @@ async fn a_producer_sees_the_change_of_a_consumer_in_another_config() {
     producer.run("UPDATE outbox_event SET status = 'SENT'").await;
 
     shop.replace_in_config(NAME, NEW_NAME);
+    confirm(&shop, "loyalty");
     drain(start(&shop).await).await;
 
     for config in [&relay, &producer.config] {

@@ -76,7 +76,6 @@ async fn a_former_name_keeps_the_markers_and_the_parked_messages() {
     let shop = shop(Database::Sqlite).await;
     park_message(&shop).await;
     shop.replace_in_config(NAME, NEW_NAME);
-    drain(start(&shop).await).await;
     let finding = doctor_finding(&shop.config, "consumer-changed").unwrap();
     assert!(finding["fix"].as_str().unwrap().contains("former_name = \"points\""), "{finding}");
 
@@ -102,11 +101,11 @@ async fn a_new_name_can_take_over_the_parked_messages() {
     let shop = shop(Database::Sqlite).await;
     park_message(&shop).await;
     shop.replace_in_config(NAME, NEW_NAME);
-    let _program = start(&shop).await;
     assert!(doctor_finding(&shop.config, "parked-without-owner").is_some());
 
     shop.run(hand_over).await;
     shell(&shop, confirm);
+    let _program = start(&shop).await;
 
     shop.until(WAIT_LIMIT, PARKED, 0).await;
     assert_eq!(shop.points(8).await, 5);
@@ -118,12 +117,12 @@ async fn a_confirmed_key_change_still_stops_a_replay() {
     let [confirm] = section("Change a key");
     let shop = shop(Database::Sqlite).await;
     shop.replace_in_config("order:{order_id}", "paid:{order_id}");
-    pay(&shop, 2).await;
     run_command(&["status", "--details"], &shop.config)
         .assert_stdout(0, &[r#"from "order:{/orderId}" to "paid:{/orderId}""#]);
 
     shell(&shop, confirm);
 
+    pay(&shop, 2).await;
     let _program = start(&shop).await;
     assert_eq!(warnings(&shop), NONE);
     assert!(format!("{:?}", shop.audit_log().await).contains("change_confirm"));
@@ -138,6 +137,7 @@ async fn since_excuses_the_events_and_the_markers_of_an_earlier_key() {
     shop.run("UPDATE outbox_event SET created_at = datetime('now', '-2 hours')").await;
     shop.run("UPDATE consumed_operation SET applied_at = datetime('now', '-2 hours')").await;
     shop.replace_in_config("order:{order_id}", "paid:{order_id}");
+    super::confirm(&shop, "points");
     pay(&shop, 2).await;
     let reconcile = || run_command(&["reconcile", "--grace", "0s"], &shop.config);
     reconcile().assert_stdout(3, &["order:1", "paid:1"]);
