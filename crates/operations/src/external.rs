@@ -107,7 +107,11 @@ impl<'c> DeadQueue<'c> {
     }
 
     pub async fn depth(&self) -> anyhow::Result<u64> {
-        depth(self.config, self.consumer, self.name).await
+        let is_optional = self.config.destinations[&self.consumer.source].is_default_dead_queue(self.name);
+        match depth(self.config, self.consumer, self.name).await {
+            Err(error) if is_optional && error.is::<MissingQueue>() => Ok(0),
+            depth => depth,
+        }
     }
 
     /// Returns whether the broker may drop a message that an interrupted or failed requeue returns to this queue.

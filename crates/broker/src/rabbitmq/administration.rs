@@ -7,7 +7,7 @@ use consign_amqp::{ConnectError, ConnectOptions, Connection};
 use consign_core::finding::{Finding, Severity, counted};
 use consign_core::route::DestinationName;
 
-use super::{Queue, QueueCounter, QueueKind, Topology, requeue};
+use super::{QueueCounter, Topology, requeue};
 use crate::admin::{
     BrokerAdmin, Depth, DepthCounter, Inspector, LoginAnswer, Lookup, Request, is_queue_denied,
 };
@@ -77,16 +77,9 @@ impl BrokerAdmin for Administration {
             for (queue, attempts_max) in &self.consumed_queues {
                 wanted = wanted.consumed(queue, *attempts_max);
             }
-            let mut findings = wanted.check_for(&self.connect, self.message_bytes_max).await;
-            let queues =
-                wanted.queues.iter().filter(|queue| self.externally_consumed_queues.contains(&queue.name));
-            for finding in queues.filter_map(check_poison_protection) {
-                // Both findings ask for a dead-letter exchange.
-                findings
-                    .retain(|other| other.code != "delivery-limit-loses" || other.subject != finding.subject);
-                findings.push(finding);
-            }
-            Ok(findings)
+            Ok(wanted
+                .check_for(&self.connect, self.message_bytes_max, &self.externally_consumed_queues)
+                .await)
         })
     }
 
@@ -127,34 +120,6 @@ impl BrokerAdmin for Administration {
             result
         })
     }
-}
-
-/// Warns if the queue of an external consumer drops a poison message or redelivers it forever. `queue.external`
-/// means something else: another application declares the queue, so its settings are unknown.
-fn check_poison_protection(queue: &Queue) -> Option<Finding> {
-    if queue.external || queue.kind == QueueKind::Stream {
-        return None;
-    }
-    let is_unlimited = queue.kind == QueueKind::Quorum && queue.delivery_limit.is_none_or(|limit| limit < 0);
-    let lacks = [
-        (queue.dead_letter_exchange.is_none(), "dead_letter_exchange (with a queue for the dead letters)"),
-        (is_unlimited, "delivery_limit = 20"),
-    ];
-    let keys: Vec<&str> =
-        lacks.into_iter().filter_map(|(is_missing, key)| is_missing.then_some(key)).collect();
-    (!keys.is_empty()).then(|| {
-        Finding::warning(
-            "external-queue-unprotected",
-            format!("queue {:?}", queue.name),
-            "an external consumer reads it, so consign cannot dead-letter a message that keeps failing: the \
-             broker may drop that message or redeliver it forever",
-            format!(
-                "set {}; if the queue exists, delete it when it is empty and run `consign topology apply`, or \
-                 configure that in a policy and set declared_elsewhere = true on the queue",
-                keys.join(" and ")
-            ),
-        )
-    })
 }
 
 impl Inspector for Administration {

@@ -10,6 +10,7 @@ mod argument;
 mod bindings;
 mod broker;
 mod counter;
+mod default_dead_queue;
 mod delivery_limit;
 mod difference;
 mod exchange;
@@ -130,7 +131,7 @@ impl Topology {
         for exchange in &self.exchanges {
             collect_failure(&mut failures, apply_exchange(&mut broker, exchange).await)?;
         }
-        for queue in &self.queues {
+        for queue in &self.resolve(&mut broker).await?.queues {
             collect_failure(&mut failures, apply_queue(&mut broker, queue, &server).await)?;
         }
         let mut failures = failures.into_iter();
@@ -156,11 +157,17 @@ impl Topology {
     /// Compares the topology with the broker, without changing anything. Also checks durability, replication,
     /// delivery limits, dead-lettering and overflow for the broker's version.
     pub async fn check(&self, connect: &ConnectOptions) -> Vec<Finding> {
-        self.check_for(connect, None).await
+        self.check_for(connect, None, &[]).await
     }
 
     /// Like [`check`](Self::check), and also compares `message_bytes` with the broker's default size limit.
-    pub async fn check_for(&self, connect: &ConnectOptions, message_bytes: Option<usize>) -> Vec<Finding> {
+    /// `read_by_others` names the queues whose consumer is not consign's.
+    pub async fn check_for(
+        &self,
+        connect: &ConnectOptions,
+        message_bytes: Option<usize>,
+        read_by_others: &[String],
+    ) -> Vec<Finding> {
         let mut broker = match TopologyClient::open(connect).await {
             Ok(broker) => broker,
             Err(error) => {
@@ -172,10 +179,23 @@ impl Topology {
             }
         };
         let server = broker.server();
-        let mut findings = rules::judge(self, &server);
+        let lost_broker = |error| unreachable_broker(connect, &error, "check the broker's log and try again");
+        let resolved = match self.resolve(&mut broker).await {
+            Ok(resolved) => resolved,
+            Err(error) => return vec![lost_broker(error)],
+        };
+
+        let mut findings = rules::judge(&resolved, &server);
         findings.extend(message_bytes.and_then(|bytes| rules::judge_size(bytes, &server)));
-        if let Err(error) = self.compare(&mut broker, &server, &mut findings).await {
-            findings.push(unreachable_broker(connect, &error, "check the broker's log and try again"));
+        let unattended = resolved.queues.iter().filter(|queue| read_by_others.contains(&queue.name));
+        for finding in unattended.filter_map(|queue| delivery_limit::check_poison_protection(queue, &server))
+        {
+            // Both findings ask for a dead-letter exchange.
+            findings.retain(|other| other.code != "delivery-limit-loses" || other.subject != finding.subject);
+            findings.push(finding);
+        }
+        if let Err(error) = resolved.compare(&mut broker, &server, &mut findings).await {
+            findings.push(lost_broker(error));
         }
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
         findings

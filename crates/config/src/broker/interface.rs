@@ -86,6 +86,12 @@ pub trait BrokerConfig: Send + Sync + 'static {
         None
     }
 
+    /// Returns whether consign creates this dead-letter queue together with another queue, without a key in the config. It
+    /// does not exist if that queue was created in another way.
+    fn is_default_dead_queue(&self, _queue: &str) -> bool {
+        false
+    }
+
     /// Returns whether the config shows that `queue` keeps a message however often it is read and returned.
     fn keeps_returned_messages(&self, _queue: &str) -> bool {
         false

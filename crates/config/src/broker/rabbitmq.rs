@@ -115,7 +115,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         channels,
         message_bytes_max,
         content_type,
-        topology: Topology { exchanges, queues },
+        topology: Topology { exchanges, queues }.with_default_dead_queues(),
         publishes_to_exchange,
         lean_properties: raw.lean_properties,
     })

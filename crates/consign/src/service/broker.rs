@@ -138,4 +138,5 @@ fn topology(exchange: &str, subscriptions: &Subscriptions) -> Topology {
         subscription.event_types.iter().fold(queue, |queue, event_type| queue.bound_to(exchange, event_type))
     });
     Topology { exchanges: vec![Exchange::durable(exchange, ExchangeKind::Topic)], queues: queues.collect() }
+        .with_default_dead_queues()
 }

@@ -145,6 +145,34 @@ fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &ServerR
     )
 }
 
+/// Warns if the queue of an external consumer drops a poison message or redelivers it forever. `queue.external`
+/// means something else: another application declares the queue, so its settings are unknown.
+pub(super) fn check_poison_protection(queue: &Queue, server: &ServerRelease) -> Option<Finding> {
+    if queue.external || queue.kind == QueueKind::Stream {
+        return None;
+    }
+    let is_unlimited = queue.kind == QueueKind::Quorum && effective_limit(queue, server).is_none();
+    let lacks = [
+        (queue.dead_letter_exchange.is_none(), "dead_letter_exchange (with a queue for the dead letters)"),
+        (is_unlimited, "delivery_limit = 20"),
+    ];
+    let keys: Vec<&str> =
+        lacks.into_iter().filter_map(|(is_missing, key)| is_missing.then_some(key)).collect();
+    (!keys.is_empty()).then(|| {
+        Finding::warning(
+            "external-queue-unprotected",
+            format!("queue {:?}", queue.name),
+            "an external consumer reads it, so consign cannot dead-letter a message that keeps failing: the \
+             broker may drop that message or redeliver it forever",
+            format!(
+                "set {}; if the queue exists, delete it when it is empty and run `consign topology apply`, or \
+                 configure that in a policy and set declared_elsewhere = true on the queue",
+                keys.join(" and ")
+            ),
+        )
+    })
+}
+
 /// Returns the limit that applies unless a policy sets a lower one, or `None` if there is no limit.
 fn effective_limit(queue: &Queue, server: &ServerRelease) -> Option<i64> {
     let by_default = server.is_at_least(4, 0).then_some(DEFAULT_FROM_4);
@@ -164,7 +192,7 @@ fn describe_what_counts(server: &ServerRelease) -> &'static str {
 }
 
 /// Returns whether `queue` is the dead-letter queue of another queue in the topology.
-fn holds_dead_letters(queue: &Queue, topology: &Topology) -> bool {
+pub(super) fn holds_dead_letters(queue: &Queue, topology: &Topology) -> bool {
     topology.queues.iter().any(|other| match other.dead_letter_exchange.as_deref() {
         Some("") => other.dead_letter_key.as_ref() == Some(&queue.name),
         // An exchange that also feeds `other` carries ordinary messages as well.

@@ -103,6 +103,8 @@ pub struct Queue {
     pub headers_bindings: Vec<HeadersBinding>,
     /// The exchange for rejected, expired and over-limit messages. `""` means the default exchange.
     pub dead_letter_exchange: Option<String>,
+    /// The dead-letter queue that this queue gets if it does not exist yet. See `default_dead_queue.rs`.
+    pub default_dead_queue: Option<String>,
     /// The routing key of dead letters. `None` keeps each message's own key.
     pub dead_letter_key: Option<String>,
     /// How dead letters are moved. The broker's default is [`DeadLetterStrategy::AtMostOnce`].
@@ -140,6 +142,7 @@ impl Queue {
             bindings: Vec::new(),
             headers_bindings: Vec::new(),
             dead_letter_exchange: None,
+            default_dead_queue: None,
             dead_letter_key: None,
             dead_letter_strategy: None,
             single_active_consumer: false,
@@ -152,6 +155,11 @@ impl Queue {
             external: false,
             attempts_max: None,
         }
+    }
+
+    /// Returns a queue for dead letters. It has no delivery limit, so RabbitMQ never drops one that is read and returned.
+    pub fn for_dead_letters(name: impl Into<String>) -> Self {
+        Self { delivery_limit: Some(-1), ..Self::durable(name, QueueKind::Quorum) }
     }
 
     /// Adds a binding.

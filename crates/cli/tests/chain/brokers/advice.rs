@@ -1,5 +1,7 @@
 //! Test cases that provoke a RabbitMQ topology finding, follow its fix, and check that the finding is gone.
 
+use consign_amqp::{FieldTable, FieldValue, QueueDeclaration};
+
 use consign_testkit::servers::rabbitmq_variables;
 
 use super::{V3, V4, V43, apply_topology, check_topology, delete_object, force_topology};
@@ -16,6 +18,8 @@ pub struct Advice {
     on: &'static [&'static str],
     /// The topology that already exists on the broker. NAME is replaced by a unique name.
     there: String,
+    /// The arguments of a queue NAME-tasks that another tool has declared before.
+    foreign_queue: Option<FieldTable>,
     wrong: String,
     /// Text that the fix must contain.
     says: String,
@@ -51,6 +55,13 @@ impl Advice {
         Self { there, ..self }
     }
 
+    /// Declares NAME-tasks as a quorum queue without a dead-letter queue, which consign would not create.
+    pub fn on_unprotected_queue(self, delivery_limit: Option<i64>) -> Self {
+        let limit = delivery_limit.map(|limit| ("x-delivery-limit".to_owned(), FieldValue::Int(limit)));
+        let arguments = [("x-queue-type".to_owned(), "quorum".into())].into_iter().chain(limit);
+        Self { foreign_queue: Some(arguments.collect()), ..self }
+    }
+
     pub const fn deleting(mut self, delete: &'static [&'static str]) -> Self {
         self.delete = delete;
         self
@@ -68,6 +79,12 @@ impl Advice {
         let mut fail = |what: &str, seen: String| {
             failures.push(format!("{server} {} ({}): {what}: {seen}", self.code, self.says));
         };
+        if let Some(arguments) = self.foreign_queue.clone() {
+            let declaration =
+                QueueDeclaration { durable: true, exclusive: false, auto_delete: false, arguments };
+            let name = format!("{}-tasks", deployment.name);
+            super::open_channel(&deployment).await.queue_declare(&name, &declaration).await.unwrap();
+        }
         if !self.there.is_empty() {
             let applied = force_topology(&deployment, &self.there);
             if applied.code != 0 {
@@ -98,7 +115,7 @@ impl Advice {
         if !after.refusal.is_empty() || after.codes().iter().any(new) {
             fail("unexpected findings after the fix", format!("{:#?}{}", after.problems, after.refusal));
         }
-        for name in ["NAME-tasks", "NAME-other", "NAME-orders", "NAME-dead"] {
+        for name in ["NAME-tasks", "NAME-tasks-dead", "NAME-other", "NAME-orders", "NAME-dead"] {
             delete_object(&deployment, name).await;
         }
         failures

@@ -58,11 +58,11 @@ async fn fixes_resolve_differences_between_config_and_broker() {
             .fix(RECREATE, classic(""))
             .deleting(&["NAME-tasks"]),
         advice("delivery-limit-by-default", FROM_4, unlimited(""))
-            .beside(tasks(""))
+            .on_unprotected_queue(None)
             .fix(RECREATE, unlimited(""))
             .deleting(&["NAME-tasks"]),
         advice("delivery-limit-by-default", FROM_4, unlimited(""))
-            .beside(tasks(""))
+            .on_unprotected_queue(None)
             .fix("set declared_elsewhere = true", unlimited("declared_elsewhere = true")),
     ])
     .await;
@@ -88,24 +88,29 @@ async fn fixes_replace_objects_that_lose_messages() {
             "use a quorum queue if messages must not be lost",
             queues(&[("NAME-other", "type = 'quorum', delivery_limit = -1")]),
         ),
-        advice("delivery-limit-loses", FROM_4, tasks("") + "CONSUMER").fix_and_recreate(
-            "set delivery_limit = -1 and let consign count the attempts",
-            unlimited("") + "CONSUMER",
-        ),
+        advice("delivery-limit-loses", FROM_4, tasks("") + "CONSUMER")
+            .on_unprotected_queue(None)
+            .fix_and_recreate(
+                "set delivery_limit = -1 and let consign count the attempts",
+                unlimited("") + "CONSUMER",
+            ),
         advice("delivery-limit-loses", &[V4], tasks(""))
+            .on_unprotected_queue(None)
             .fix_and_recreate("bind a queue for the dead letters to that exchange", protected.clone()),
         advice("delivery-limit-loses", &[V4], protected.replace("delivery_limit = -1,", ""))
             .fix("set delivery_limit = -1, because this queue is the last place", protected.clone()),
         advice("external-queue-unprotected", &[V3, V4], unlimited("") + external)
             .fix_and_recreate("dead letters) and delivery_limit = 20", protected + external),
-        advice("delivery-limit-loses", FROM_4, tasks("")).existing(&[]).fix(
+        advice("delivery-limit-loses", FROM_4, tasks("")).on_unprotected_queue(None).existing(&[]).fix(
             "or configure that in a policy and set declared_elsewhere = true",
             tasks("declared_elsewhere = true"),
         ),
-        advice("delivery-limit-loses", &[V3], tasks("delivery_limit = 50") + "CONSUMER").fix_and_recreate(
-            "remove delivery_limit and let consign count the attempts",
-            tasks("") + "CONSUMER",
-        ),
+        advice("delivery-limit-loses", &[V3], tasks("delivery_limit = 50") + "CONSUMER")
+            .on_unprotected_queue(Some(50))
+            .fix_and_recreate(
+                "remove delivery_limit and let consign count the attempts",
+                tasks("") + "CONSUMER",
+            ),
         advice("classic-version-ignored", &[V4], classic("arguments = { x-queue-version = 1 }"))
             .fix_and_recreate("remove x-queue-version", classic("")),
     ])

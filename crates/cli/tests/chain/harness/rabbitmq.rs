@@ -169,7 +169,7 @@ pub async fn connect(broker: Broker) -> Connection {
 /// Deletes the exchange `name` and the usual queues of a deployment with that name.
 pub(super) async fn delete_topology(broker: Broker, name: &str) {
     let Ok(connection) = Connection::open(&broker.url().parse().unwrap()).await else { return };
-    for queue in ["points", "sms", "dead", "audit"] {
+    for queue in ["points", "sms", "dead", "audit", "points-dead", "sms-dead", "dead-dead", "audit-dead"] {
         if let Ok(channel) = connection.open_channel().await {
             let _ = channel.queue_delete(&format!("{name}-{queue}"), false, false).await;
         }

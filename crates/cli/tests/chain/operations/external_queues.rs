@@ -1,5 +1,6 @@
 //! The backlog and the dead-letter queue of a consumer on RabbitMQ.
 
+use consign_amqp::{FieldValue, QueueDeclaration};
 use consign_testkit::proxy::Cut;
 use consign_testkit::waiting::wait_until;
 use serde_json::json;
@@ -70,6 +71,48 @@ async fn a_message_that_the_broker_did_not_dead_letter_stays() {
 
     external.until_dead(1).await;
     assert_eq!(external.rabbitmq.count_ready(&external.queue).await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn a_new_queue_gets_a_dead_letter_queue_and_an_existing_one_stays_as_it_is() {
+    let deployment = Deployment::new(Database::Sqlite, Broker::RabbitMq4).await;
+    let [new, existing, dead] = ["points", "sms", "points-dead"].map(|suffix| deployment.queue_name(suffix));
+    let consumer = |name, queue| {
+        format!("[[consumer]]\nname = '{name}'\nsource = 'main'\nqueue = '{queue}'\nexternal = true\n")
+    };
+    deployment.write_config(&format!(
+        "{}[destination.main]\ntype = 'rabbitmq'\nurl = '{}'\nqueue = [{{ name = '{new}' }}, {{ name = '{existing}' }}]\n{}{}",
+        base_config(&deployment.store_url()),
+        deployment.broker.url(),
+        consumer("points", &new),
+        consumer("sms", &existing),
+    ));
+    let connection = connect(deployment.broker).await;
+    let arguments = [("x-queue-type".to_owned(), FieldValue::from("quorum"))].into_iter().collect();
+    let plain = QueueDeclaration { durable: true, exclusive: false, auto_delete: false, arguments };
+    connection.open_channel().await.unwrap().queue_declare(&existing, &plain).await.unwrap();
+    let config = &deployment.config;
+    set_up(config);
+    run_command(&["topology", "apply"], config).assert_success();
+    let rabbitmq = RabbitMqClient::open(deployment.broker).await;
+    rabbitmq.send(&new, "e-1", "A", "").await;
+
+    let channel = connection.open_channel().await.unwrap();
+    wait_until("the message exceeds the delivery limit", async || {
+        if let Some(got) = channel.get(&new).await.unwrap() {
+            got.handle.reject(true).unwrap();
+        }
+        rabbitmq.count_ready(&dead).await == 1
+    })
+    .await;
+
+    let status = run_json(&["status"], config, 0);
+    assert_eq!([&status["external"][0]["dead"], &status["external"][1]["dead"]], [1, 0], "{status}");
+    let unprotected = doctor_finding(config, "external-queue-unprotected").unwrap();
+    assert_contains(unprotected["subject"].as_str().unwrap(), &[&existing]);
+    run_command(&REQUEUE, config).assert_success();
+    wait_until("the message is back", async || rabbitmq.count_ready(&new).await == 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,7 +4,7 @@
 //! consign stores in the database. [`expand`] turns the shorthand `dead_letter_queue` into RabbitMQ's settings.
 //! [`queue_of`] goes the other way, from the settings to the queue.
 
-use consign_broker::rabbitmq::{Binding, ExchangeKind, Queue, QueueKind};
+use consign_broker::rabbitmq::{Binding, ExchangeKind, Queue};
 
 use super::keys::RawQueue;
 use super::{RabbitMqConfig, reach};
@@ -36,12 +36,7 @@ pub fn expand(checker: &mut Checker<'_>, section: &str, raw: &mut RawQueue) -> O
     raw.dead_letter_strategy = Some("at-least-once".into());
     raw.overflow.get_or_insert_with(|| "reject-publish".into());
     raw.delivery_limit.get_or_insert(DELIVERY_LIMIT);
-    // The limit -1 means none, so that RabbitMQ never drops a dead letter that is read and returned.
-    Some(Queue {
-        delivery_limit: Some(-1),
-        external: raw.declared_elsewhere,
-        ..Queue::durable(name, QueueKind::Quorum)
-    })
+    Some(Queue { external: raw.declared_elsewhere, ..Queue::for_dead_letters(name) })
 }
 
 /// Follows the dead-letter exchange of `queue` to a queue that holds only dead letters. Returns `None` if the config
@@ -49,7 +44,9 @@ pub fn expand(checker: &mut Checker<'_>, section: &str, raw: &mut RawQueue) -> O
 pub fn queue_of<'c>(broker: &'c RabbitMqConfig, queue: &str) -> Option<&'c str> {
     let queues = &broker.topology.queues;
     let declared = queues.iter().find(|declared| declared.name == queue)?;
-    let exchange = declared.dead_letter_exchange.as_deref()?;
+    let Some(exchange) = declared.dead_letter_exchange.as_deref() else {
+        return declared.default_dead_queue.as_deref();
+    };
     let key = declared.dead_letter_key.as_deref();
     // The default exchange routes to the queue that the key names.
     if exchange.is_empty() {

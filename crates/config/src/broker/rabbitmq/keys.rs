@@ -70,6 +70,7 @@ sections! {
         pub bindings: Vec<RawQueueBinding>,
         /// Quorum queues: the queue that receives, without a loss, each message that is rejected or redelivered more
         /// than `delivery_limit` times, by default 20. consign declares it. Replaces the three keys below.
+        /// Default for a new queue: its name with `-dead`, unless it has no delivery limit or discards old messages.
         pub dead_letter_queue: Option<String>,
         /// The exchange that receives messages that RabbitMQ itself dead-letters.
         pub dead_letter_exchange: Option<String>,

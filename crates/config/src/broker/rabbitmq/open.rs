@@ -87,13 +87,20 @@ impl BrokerConfig for RabbitMqConfig {
         dead_letters::queue_of(self, queue)
     }
 
+    fn is_default_dead_queue(&self, queue: &str) -> bool {
+        let queues = &self.topology.queues;
+        queues.iter().any(|it| it.default_dead_queue.as_deref() == Some(queue))
+            && queues.iter().all(|it| it.name != queue)
+    }
+
     fn keeps_returned_messages(&self, queue: &str) -> bool {
         let declared = self.topology.queues.iter().find(|declared| declared.name == queue);
         // A quorum queue counts each return towards its delivery limit, and -1 means no limit. The settings of an
         // `external` queue, which is declared elsewhere, are unknown.
-        declared.is_some_and(|it| {
-            !it.external && (it.kind == QueueKind::Classic || it.delivery_limit == Some(-1))
-        })
+        self.is_default_dead_queue(queue)
+            || declared.is_some_and(|it| {
+                !it.external && (it.kind == QueueKind::Classic || it.delivery_limit == Some(-1))
+            })
     }
 
     /// The semantic conventions name a destination `{exchange}:{routing key}` and leave out empty parts.
