@@ -111,7 +111,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::event::{EventId, Headers};
+use consign_core::event::{EventId, Headers, OUTBOX_HEADER};
 use consign_core::inbox::Handler;
 use consign_core::json::{Json, unmarked};
 use consign_core::ports::InboxStore;
@@ -371,6 +371,8 @@ where
             key,
             event_id: event_id
                 .map_err(|invalid| format!("the message id is not a valid event id: {invalid}"))?,
+            // A content fingerprint belongs to a key with the message's id, which no other tenant's event has.
+            outbox: message.last_header(OUTBOX_HEADER).filter(|_| !comparison.is_content()).map(Into::into),
             comparison,
             earlier,
             guard: catch_panic("guard", || keyed.guard.as_ref().map(|guard| guard(&received)))?,

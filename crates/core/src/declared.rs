@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::delivery::Message;
-use crate::event::{EventId, InvalidEvent, NewEvent};
+use crate::event::{EventId, InvalidEvent, NewEvent, OUTBOX_HEADER};
 use crate::inbox::{EachFailed, Handler, HandlerError, Work};
 use crate::operation::{Comparison, EarlierComparison, Operation};
 use crate::ports::{EachError, InboxTransaction, StoreError};
@@ -370,6 +370,10 @@ impl DeclaredConsumer {
             earlier: earlier.collect(),
             aggregate_version: header_version,
             guard: guard.map(|guard| guard.of(&fields, header_version)).transpose()?,
+            outbox: message
+                .last_header(OUTBOX_HEADER)
+                .filter(|_| self.shares_keys_between_outboxes())
+                .map(Into::into),
         };
 
         let statements = if skipped { Arc::default() } else { Arc::clone(&self.statements) };
@@ -385,6 +389,14 @@ impl DeclaredConsumer {
             operation,
             DeclaredChange { consumer: Arc::clone(&self.name), statements, values, skipped, pushed },
         ))
+    }
+
+    /// Returns whether different events of two outboxes can get the same key, and also compare as equal.
+    fn shares_keys_between_outboxes(&self) -> bool {
+        // The outbox's name is the only header that a key may have.
+        let is_header =
+            |name| self.bindings.get(name).is_some_and(|it| matches!(it.source, BindingSource::Header(_)));
+        !self.compares_content && !self.key.names().any(is_header)
     }
 
     /// Rejects a tombstone, or JSON inside a wrapper such as Kafka Connect's envelope. The bindings would find
@@ -422,6 +434,7 @@ impl DeclaredConsumer {
             earlier: earlier.collect(),
             aggregate_version: None,
             guard: None,
+            outbox: None,
         };
 
         let fields = on_tombstone.fields(message)?;

@@ -14,6 +14,17 @@ use crate::value::Value;
 /// message id write one by default. It has 64 characters, like any other fingerprint.
 const CONTENT_PREFIX: &str = "content:";
 
+/// A stored fingerprint may end with this sign and [`OUTBOX_DIGITS`] of the hash of an outbox's name. They replace the end
+/// of the content's hash, or stand alone if columns are compared. The client packages write the same.
+const BEFORE_OUTBOX: char = '@';
+const OUTBOX_DIGITS: usize = 15;
+const CONTENT_DIGITS: usize = 48;
+
+/// Returns the part of a fingerprint that is equal for equal content from all outboxes.
+pub fn content_part(fingerprint: &str) -> &str {
+    fingerprint.get(..CONTENT_DIGITS).unwrap_or(fingerprint)
+}
+
 /// One business operation of one consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
@@ -33,6 +44,9 @@ pub struct Operation {
     pub aggregate_version: Option<i64>,
     /// The rule that keeps an old version from overwriting a new one.
     pub guard: Option<Guard>,
+    /// The outbox that the message names in its header `consign-outbox`. Two tenants can both have an order 42, so a key
+    /// that was applied for another outbox is a conflict.
+    pub outbox: Option<String>,
 }
 
 /// An operation's comparison under an earlier version of the consumer.
@@ -95,6 +109,7 @@ impl Default for Operation {
             earlier: Vec::new(),
             aggregate_version: None,
             guard: None,
+            outbox: None,
         }
     }
 }
@@ -112,7 +127,62 @@ impl Operation {
         let of_same_kind =
             candidates.clone().find(|comparison| comparison.is_content() == stored.has_content());
         let comparison = of_same_kind.or_else(|| candidates.next()).ok_or(UnknownComparison(version))?;
-        Ok(comparison.matches(stored))
+        let is_of_other_outbox =
+            stored.outbox_hash().zip(self.outbox_hash()).is_some_and(|(applied, own)| applied != own);
+        Ok(comparison.matches(stored) && !is_of_other_outbox)
+    }
+
+    /// Returns the value for the column `fingerprint` of a new marker.
+    pub fn stored_fingerprint(&self) -> Option<String> {
+        let digest = match &self.comparison {
+            Comparison::Fingerprint(digest) => Some(digest),
+            Comparison::Columns(_) => None,
+        };
+        let Some(outbox) = self.outbox_hash() else { return digest.cloned() };
+        Some(format!("{}{BEFORE_OUTBOX}{outbox}", digest.map_or("", |digest| content_part(digest))))
+    }
+
+    /// Formats what distinguishes this operation from others with its key, for conflict records.
+    pub fn distinction(&self) -> String {
+        self.outbox.as_ref().map_or_else(|| self.comparison.text(), |name| self.text_in(name))
+    }
+
+    /// Formats the marker that this operation conflicts with. `compared` is the text of its comparison columns. Of
+    /// another outbox, only the hash is known.
+    pub fn describe_marker(&self, stored: &StoredMarker, compared: &str) -> String {
+        let fingerprint = stored.fingerprint.as_deref().unwrap_or_default();
+        let compared = match &self.comparison {
+            Comparison::Columns(_) => compared.to_owned(),
+            Comparison::Fingerprint(_) => {
+                format!("fingerprint={}", fingerprint.split(BEFORE_OUTBOX).next().unwrap_or_default())
+            }
+        };
+        match (stored.outbox_hash(), &self.outbox) {
+            (None, _) => compared,
+            (Some(hash), Some(name)) if self.outbox_hash().as_deref() == Some(hash) => {
+                with_outbox(name, &compared)
+            }
+            (Some(hash), _) => with_outbox(&format!("{BEFORE_OUTBOX}{hash}"), &compared),
+        }
+    }
+
+    /// Returns whether `text` is what [`Self::describe_marker`] gives for this operation's own marker.
+    pub fn is_described_by(&self, text: &str) -> bool {
+        let hashed = self.outbox_hash().map(|hash| self.text_in(&format!("{BEFORE_OUTBOX}{hash}")));
+        text == self.comparison.text() || text == self.distinction() || hashed.as_deref() == Some(text)
+    }
+
+    fn text_in(&self, outbox: &str) -> String {
+        match &self.comparison {
+            Comparison::Columns(_) => with_outbox(outbox, &self.comparison.text()),
+            Comparison::Fingerprint(digest) => {
+                with_outbox(outbox, &format!("fingerprint={}", content_part(digest)))
+            }
+        }
+    }
+
+    fn outbox_hash(&self) -> Option<String> {
+        self.outbox.as_ref().map(|name| hex::encode(Sha256::digest(name))[..OUTBOX_DIGITS].to_owned())
     }
 
     /// Returns the distinct marker columns of all comparison versions.
@@ -141,7 +211,15 @@ impl Operation {
     }
 }
 
+fn with_outbox(outbox: &str, compared: &str) -> String {
+    if compared.is_empty() { format!("outbox={outbox}") } else { format!("outbox={outbox}, {compared}") }
+}
+
 impl StoredMarker {
+    fn outbox_hash(&self) -> Option<&str> {
+        Some(self.fingerprint.as_deref()?.split_once(BEFORE_OUTBOX)?.1)
+    }
+
     fn has_content(&self) -> bool {
         self.fingerprint.as_deref().is_some_and(|fingerprint| fingerprint.starts_with(CONTENT_PREFIX))
     }
@@ -187,7 +265,11 @@ impl Comparison {
             }),
             // Without a content fingerprint, the marker is from a time or a table in which the key alone decided.
             Self::Fingerprint(_) if self.is_content() && !stored.has_content() => true,
-            Self::Fingerprint(wanted) => stored.fingerprint.as_deref() == Some(wanted),
+            Self::Fingerprint(wanted) => stored.fingerprint.as_deref().is_some_and(|found| {
+                found
+                    .split_once(BEFORE_OUTBOX)
+                    .map_or(found == wanted, |(content, _)| content == content_part(wanted))
+            }),
         }
     }
 
@@ -230,6 +312,39 @@ mod tests {
     #[test]
     fn integers_above_two_to_the_53_never_collide() {
         assert!(!amount(Value::Integer(9_007_199_254_740_993)).matches(&stored("9007199254740992")));
+    }
+
+    #[test]
+    fn only_a_known_other_outbox_makes_equal_content_a_conflict() {
+        let digest = |digit: &str| Comparison::Fingerprint(digit.repeat(64));
+        let from = |outbox: Option<&str>, comparison| Operation {
+            outbox: outbox.map(str::to_owned),
+            comparison,
+            ..Operation::default()
+        };
+        let marker =
+            |applied: &Operation| StoredMarker { fingerprint: applied.stored_fingerprint(), ..stored("1") };
+
+        for comparison in [digest("a"), amount(Value::Integer(1))] {
+            for (applied, arrived, is_same) in [
+                (Some("eu"), Some("eu"), true),
+                (Some("eu"), Some("us"), false),
+                (Some("eu"), None, true),
+                (None, Some("us"), true),
+            ] {
+                let applied = from(applied, comparison.clone());
+                let marker = marker(&applied);
+                assert!(applied.is_described_by(
+                    &from(arrived, comparison.clone()).describe_marker(&marker, "amount=1")
+                ));
+                assert_eq!(from(arrived, comparison.clone()).same_as(&marker), Ok(is_same), "{marker:?}");
+                assert_eq!(from(arrived, digest("b")).same_as(&marker), Ok(false), "{marker:?}");
+            }
+        }
+        assert_eq!(
+            from(Some("eu"), digest("a")).stored_fingerprint(),
+            Some("a".repeat(48) + "@4d0282941aaf2d6")
+        );
     }
 
     #[test]

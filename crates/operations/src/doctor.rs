@@ -4,8 +4,7 @@
 //! that only grow. `by_outbox` runs them all, together with the checks of the databases and brokers.
 
 use consign_config::parts::Store;
-use consign_config::{Config, ConsumerConfig, OutboxConfig};
-use consign_core::declared::BindingSource;
+use consign_config::{Config, OutboxConfig};
 use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 use consign_store::inbox::cutoff::future_cutoff_findings;
@@ -37,7 +36,6 @@ fn config_findings(config: &Config) -> Vec<Finding> {
     findings.extend(config.findings.iter().cloned());
     findings.extend(colliding_ids_finding(config));
     findings.extend(nested_prefix_finding(config));
-    findings.extend(colliding_keys_findings(config));
     findings.extend(diverted_declared_types(config));
     findings
 }
@@ -105,32 +103,6 @@ fn nested_prefix_finding(config: &Config) -> Option<Finding> {
         ),
         "end the prefixes with a character that none has elsewhere, as in \"{each}:\", while no event is pending",
     ))
-}
-
-/// Warns of business keys that may be equal across outboxes. Several id prefixes suggest one outbox per tenant, and
-/// two tenants can both have an order 42. A key with the event id or a header is assumed to be distinct.
-fn colliding_keys_findings(config: &Config) -> impl Iterator<Item = Finding> {
-    let has_tenants = id_prefixes(config).nth(1).is_some();
-    config.own_consumers().filter(move |_| has_tenants).filter_map(|ConsumerConfig { consumer, .. }| {
-        let is_from_header = |name| {
-            consumer.bindings().get(name).is_some_and(|it| matches!(it.source, BindingSource::Header(_)))
-        };
-        let is_distinct = consumer.key().names().any(|name| name == "event_id" || is_from_header(name));
-        (!is_distinct).then(|| {
-            Finding::warning(
-                "key-lacks-outbox",
-                consumer.name(),
-                format!(
-                    "the key {:?} does not name the outbox: if two outboxes produce the same key, only one of their \
-                     events is applied",
-                    consumer.key().as_str()
-                ),
-                "unless the key is unique across all outboxes, add bind.outbox = { header = \"consign-outbox\", type = \
-                 \"string\" } and start the key with {outbox}:. The new keys do not match the existing markers, so do \
-                 this while no message is pending, and replay no earlier event afterwards",
-            )
-        })
-    })
 }
 
 fn id_prefixes(config: &Config) -> impl Iterator<Item = &str> {

@@ -60,10 +60,15 @@ pub(super) fn pushed(
     // The id is the handler's idempotency key, so its input must never change between releases.
     //
     // An operator can reprocess a conflict, which pushes a second message under the same business key. The compared
-    // values give that push its own id. The stored ids do not depend on the default comparison of the whole content, so
-    // that one is left out unless the message is reprocessed.
-    let omits_comparison = comparison.is_content() && header(message, REPROCESSED_HEADER).is_none();
-    let compared = if omits_comparison { String::new() } else { comparison.text() };
+    // values give that push its own id. The stored ids depend neither on the outbox nor on the default comparison of the whole
+    // content, so those are left out unless the message is reprocessed.
+    let compared = if header(message, REPROCESSED_HEADER).is_some() {
+        operation.distinction()
+    } else if comparison.is_content() {
+        String::new()
+    } else {
+        comparison.text()
+    };
     let id = uuid_of(&format!("push {consumer} {} {key} {compared}", key.len()));
 
     let copied = COPIED_HEADERS.iter().filter_map(|(name, sources)| {

@@ -21,7 +21,7 @@ use anyhow::Context;
 use consign_broker::admin::Lookup;
 use consign_broker::embedded::Look;
 use consign_core::declared::DeclaredComparison;
-use consign_core::operation::{Comparison, Operation, StoredMarker};
+use consign_core::operation::{Comparison, Operation, StoredMarker, content_part};
 use consign_core::value::Value;
 use consign_socket::lookup;
 use consign_store::inbox::trace::is_provisional;
@@ -172,7 +172,9 @@ async fn marker_scan(receiver: &Receiver, window: AgeWindow, since: Option<i64>)
             }
             None => (
                 key::of(text, &parts),
-                Ok(content(fingerprint.filter(|_| compares_fingerprint).into_iter().chain(cells))),
+                Ok(content(
+                    fingerprint.filter(|_| compares_fingerprint).map(without_outbox).into_iter().chain(cells),
+                )),
             ),
         };
 
@@ -224,10 +226,17 @@ fn event_scan(
     Ok(Segment::Events(outbox, Arc::new(entry)))
 }
 
+fn without_outbox(fingerprint: Cell) -> Cell {
+    match fingerprint {
+        Cell::Text(text) => Cell::Text(content_part(&text).to_owned()),
+        other => other,
+    }
+}
+
 /// Formats compared values as a marker most likely stores them. A different format only costs a recheck.
 fn compared(comparison: Comparison) -> Cell {
     match comparison {
-        Comparison::Fingerprint(digest) => content([Cell::Text(digest)]),
+        Comparison::Fingerprint(digest) => content([without_outbox(Cell::Text(digest))]),
         Comparison::Columns(columns) => content(columns.iter().map(|compared| match &compared.value {
             Value::Null => Cell::Null,
             Value::Boolean(truth) => Cell::Number(u8::from(*truth).to_string()),

@@ -122,9 +122,9 @@ impl PreparedInbox {
         operations: &'a [&'o Operation],
     ) -> Result<Vec<BoundInsert<'a, 'o>>, StoreError> {
         let mut ready = Vec::new();
-        for group in operations.chunk_by(|left, right| same_columns(&left.comparison, &right.comparison)) {
+        for group in operations.chunk_by(|left, right| same_columns(left, right)) {
             let Some(first) = group.first() else { continue };
-            let insert = self.insert_statement(&first.comparison)?;
+            let insert = self.insert_statement(first)?;
             for operation in group {
                 self.check(operation)?;
             }
@@ -159,27 +159,29 @@ impl PreparedInbox {
         })
     }
 
-    fn insert_statement(&self, comparison: &Comparison) -> Result<Arc<Insert>, StoreError> {
-        // A fingerprint of the whole content is optional, and is left out if the table cannot store it
-        // (`content.rs`).
-        let columns = match comparison {
-            Comparison::Columns(columns) => columns.iter().map(|compared| compared.column.clone()).collect(),
-            Comparison::Fingerprint(_) if comparison.is_content() && !stores_content(&self.shape) => {
-                Vec::new()
+    fn insert_statement(&self, operation: &Operation) -> Result<Arc<Insert>, StoreError> {
+        // The hash of the whole content and that of the outbox are optional, and are left out if the table cannot store
+        // them (`content.rs`).
+        let (mut columns, has_fingerprint) = match &operation.comparison {
+            Comparison::Columns(columns) => (
+                columns.iter().map(|compared| compared.column.clone()).collect(),
+                operation.outbox.is_some() && stores_content(&self.shape),
+            ),
+            digest @ Comparison::Fingerprint(_) => {
+                (Vec::new(), !digest.is_content() || stores_content(&self.shape))
             }
-            Comparison::Fingerprint(_) => vec!["fingerprint".to_owned()],
         };
-        let by_fingerprint = matches!(comparison, Comparison::Fingerprint(_)) && !columns.is_empty();
+        let compared_columns = columns.len();
+        columns.extend(has_fingerprint.then(|| "fingerprint".to_owned()));
 
         cached(&self.inserts, columns, |columns| {
-            let identifiers = if by_fingerprint {
+            let mut identifiers = self.identifiers(&columns[..compared_columns])?;
+            if has_fingerprint {
                 if !self.shape.has("fingerprint") {
                     return Err(self.missing_column_error("fingerprint"));
                 }
-                vec![self.mapping.names()["fingerprint"].clone()]
-            } else {
-                self.identifiers(columns)?
-            };
+                identifiers.push(self.mapping.names()["fingerprint"].clone());
+            }
 
             let present = self.shape.present();
             let rendering = self.dialect.rendering().names(self.mapping.names()).present(&present);
@@ -302,12 +304,16 @@ impl Insert {
             .list("comparison_version", group.iter().map(|operation| operation.comparison_version));
         for (index, (parameter, fraction)) in self.compared.iter().enumerate() {
             let values = group.iter().map(|operation| match &operation.comparison {
-                Comparison::Columns(columns) => match (&columns[index].value, fraction) {
-                    // Truncate the fraction here, because some databases would round it.
-                    (Value::Timestamp(instant), Some(digits)) => Bind::Utc(instant.cut(*digits).to_string()),
-                    (value, _) => value.into(),
-                },
-                Comparison::Fingerprint(digest) => digest.into(),
+                Comparison::Columns(columns) if index < columns.len() => {
+                    match (&columns[index].value, fraction) {
+                        // Truncate the fraction here, because some databases would round it.
+                        (Value::Timestamp(instant), Some(digits)) => {
+                            Bind::Utc(instant.cut(*digits).to_string())
+                        }
+                        (value, _) => value.into(),
+                    }
+                }
+                Comparison::Columns(_) | Comparison::Fingerprint(_) => operation.stored_fingerprint().into(),
             });
             insert = insert.list(parameter.clone(), values);
         }
@@ -409,11 +415,17 @@ fn cached<T>(
     Ok(made)
 }
 
-fn same_columns(left: &Comparison, right: &Comparison) -> bool {
-    match (left, right) {
-        (Comparison::Fingerprint(_), Comparison::Fingerprint(_)) => left.is_content() == right.is_content(),
+fn same_columns(one: &Operation, other: &Operation) -> bool {
+    match (&one.comparison, &other.comparison) {
+        (Comparison::Fingerprint(_), Comparison::Fingerprint(_)) => {
+            one.comparison.is_content() == other.comparison.is_content()
+        }
         (Comparison::Columns(left), Comparison::Columns(right)) => {
-            left.iter().map(|compared| &compared.column).eq(right.iter().map(|compared| &compared.column))
+            one.outbox.is_some() == other.outbox.is_some()
+                && left
+                    .iter()
+                    .map(|compared| &compared.column)
+                    .eq(right.iter().map(|compared| &compared.column))
         }
         (Comparison::Fingerprint(_), Comparison::Columns(_))
         | (Comparison::Columns(_), Comparison::Fingerprint(_)) => false,

@@ -55,7 +55,7 @@ impl Conflict {
     fn has_met(&self, operation: &Operation) -> bool {
         // The text may be truncated, or from an earlier comparison. The id then decides, unless it was reused.
         let unique_id = self.existing_event_id.as_deref().filter(|id| self.event_id.as_deref() != Some(id));
-        self.existing == operation.comparison.text()
+        operation.is_described_by(&self.existing)
             || operation.event_id.as_ref().is_some_and(|id| Some(id.as_str()) == unique_id)
     }
 }
@@ -151,7 +151,7 @@ impl<D: Backend> Inbox<D> {
 /// Selects [`TracedDelivery::conflict`] from the conflicts of the operation's key. Reprocessing deletes a marker, so
 /// only the conflict still shows that the earlier message was applied.
 fn conflict_of(operation: &Operation, conflicts: &[Conflict]) -> Option<TracedRecord> {
-    let content = comparison_digest(&operation.comparison);
+    let content = comparison_digest(operation);
     let own = conflicts.iter().find(|it| it.content_digest == content);
     let replacing = conflicts.iter().find(|it| it.is_resolved_as("reprocessed") && it.has_met(operation));
     match replacing {

@@ -4,14 +4,45 @@ use super::{config, insert, tenants};
 use crate::harness::command::{doctor_finding, run_command, run_json, set_up};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 
+super::on_each_database! {
+    a_key_that_another_tenant_has_applied_is_a_conflict
+}
+
+async fn a_key_that_another_tenant_has_applied_is_a_conflict(database: Database) {
+    const INVOICES: &str = "SELECT COUNT(*) FROM invoice";
+    for compare in ["compare = []", "fingerprint = ['event_type']"] {
+        let consumer = format!(
+            "[[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'all'\nkey = 'order:{{event_type}}'\n{compare}\n\
+             statement = [{{ sql = 'INSERT INTO invoice VALUES (:event_id)' }}]\n"
+        );
+        let deployment = tenants(database, "[1, 2, 3]", &consumer).await;
+        let config = &deployment.config;
+        deployment.run("CREATE TABLE invoice (event_id TEXT)").await;
+        let mut running = Child::monitored("run", config, &[]);
+        insert(&deployment, "outbox_1", "paid", "NEW").await;
+        insert(&deployment, "outbox_1", "paid-again", "NEW").await;
+        running.until_deliveries_at_least("duplicate", 1).await;
+
+        insert(&deployment, "outbox_2", "paid", "NEW").await;
+        insert(&deployment, "outbox_3", "paid", "NEW").await;
+
+        deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 2).await;
+        assert_eq!(deployment.number(INVOICES).await, 1);
+        let id = deployment.first_value("SELECT MIN(id) FROM consign_conflict").await;
+        run_command(&["conflicts", "show", &id], config).assert_stdout(0, &["outbox=tenant-", "outbox=@"]);
+        run_command(&["conflicts", "resolve", &id, "--reprocess"], config).assert_success();
+        deployment.until(WAIT_LIMIT, INVOICES, 2).await;
+        running.drain(WAIT_LIMIT).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn equal_business_keys_of_two_tenants_are_both_applied_with_the_suggested_key() {
+async fn equal_business_keys_of_two_tenants_are_both_applied_if_the_key_names_the_outbox() {
     let consumer = "[[consumer]]\nname = \"billing\"\nsource = \"main\"\nqueue = \"all\"\nkey = \"order:{event_type}\"\n\
                     compare = []\nstatement = [{ sql = \"INSERT INTO invoice VALUES (:event_id)\" }]\n";
     let deployment = tenants(Database::Sqlite, "[1, 2]", consumer).await;
     let config = &deployment.config;
     deployment.run("CREATE TABLE invoice (event_id TEXT)").await;
-    assert!(doctor_finding(config, "key-lacks-outbox").is_some());
 
     let binding = "bind.outbox = { header = \"consign-outbox\", type = \"string\" }";
     deployment.replace_in_config("key = \"order:", &format!("{binding}\nkey = \"{{outbox}}:order:"));
@@ -21,7 +52,6 @@ async fn equal_business_keys_of_two_tenants_are_both_applied_with_the_suggested_
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM invoice", 2).await;
     running.drain(WAIT_LIMIT).await;
 
-    assert_eq!(doctor_finding(config, "key-lacks-outbox"), None);
     run_command(&["trace", "t2-paid"], config).assert_stdout(0, &["tenant-2:order:Paid was applied"]);
     let check = &run_json(&["reconcile", "--grace", "0s"], config, 0)["checks"][0];
     assert_eq!(crate::operations::reconcile::counts(check), [2, 2, 0, 0, 0, 0]);

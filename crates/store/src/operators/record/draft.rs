@@ -126,15 +126,16 @@ impl ConflictDraft {
         existing: &StoredMarker,
     ) -> Result<Self, StoreError> {
         let event_id = operation.event_id.as_ref().map(EventId::as_str).or(message.id.as_deref());
-        let comparison = operation.comparison.text();
+        let comparison = operation.distinction();
+        let applied = operation.describe_marker(existing, &existing_text(&operation.comparison, existing));
         Ok(Self {
             consumer: whole_consumer(&operation.consumer)?,
             key: copy_key("business_key", &operation.key, KEY_MAX)?,
-            digest: comparison_digest(&operation.comparison),
+            digest: comparison_digest(operation),
             event_id: event_id.map(truncated_name),
             existing_event_id: existing.event_id.as_deref().map(truncated_name),
             comparison: cut(&comparison, TEXT_BYTES_MAX).to_owned(),
-            existing: cut(&existing_text(&operation.comparison, existing), TEXT_BYTES_MAX).to_owned(),
+            existing: cut(&applied, TEXT_BYTES_MAX).to_owned(),
             message: MessageDraft::new(message),
         })
     }
@@ -247,8 +248,8 @@ pub(crate) fn part_digest(first_digest: &str, number: usize) -> String {
 }
 
 /// Returns the digest that deduplicates conflict records.
-pub(crate) fn comparison_digest(comparison: &Comparison) -> String {
-    digest([comparison.text().as_bytes()])
+pub(crate) fn comparison_digest(operation: &Operation) -> String {
+    digest([operation.distinction().as_bytes()])
 }
 
 pub(crate) fn truncated_name(text: &str) -> String {
@@ -269,9 +270,7 @@ fn copy_key(column: &str, text: &str, characters_max: usize) -> Result<String, S
 
 /// Formats the stored marker's values as `column=value, …`, to be shown next to the conflicting message's.
 fn existing_text(comparison: &Comparison, existing: &StoredMarker) -> String {
-    let Comparison::Columns(compared) = comparison else {
-        return format!("fingerprint={}", existing.fingerprint.as_deref().unwrap_or_default());
-    };
+    let Comparison::Columns(compared) = comparison else { return String::new() };
     let texts = compared.iter().map(|compared| {
         let stored = existing.columns.get(&compared.column).and_then(Option::as_deref);
         format!("{}={}", compared.column, stored_text(&compared.value, stored.unwrap_or_default()))
