@@ -17,11 +17,11 @@ const KEY: &str = "7bf53056-8b02-850d-b468-bc3b132c47f7";
 /// The events are those of format 1, in the same states.
 async fn events_and_calls_continue(deployment: Deployment) {
     let stub = Stub::start(0, &deployment.config.with_file_name("ledger.db")).await.unwrap();
-    let provider = |name: &str, path: &str, second_copy: &str| {
+    let provider = |name: &str, path: &str, duplicates: &str| {
         format!(
             "[[route]]\nevent_type = '{name}'\ndestination = '{name}'\n\
              [destination.{name}]\ntype = 'http'\nurl = 'http://{}/{path}'\nallow_networks = ['127.0.0.1']\n\
-             second_copy = {second_copy}\nanswer = [{{ status = ['2xx'], outcome = 'confirmed', reference = '/id' }}]\n",
+             duplicates = {duplicates}\nanswer = [{{ status = ['2xx'], outcome = 'confirmed', reference = '/id' }}]\n",
             stub.address
         )
     };
