@@ -6,48 +6,68 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use crate::event::{Headers, OUTBOX_HEADER};
+use crate::event::{DIRECT_PUSH_HEADER, Headers, OUTBOX_HEADER};
 use crate::json::Json;
 
-/// Many servers reject a request whose headers exceed 8 KiB in all.
-const JSON_BYTES_MAX: usize = 4096;
+/// The client packages emit up to 8 KiB of headers, which can become six times as long in ASCII. The servers of their
+/// workers accept this much.
+const JSON_BYTES_MAX: usize = 64 << 10;
 
-/// The headers of consign and of `CloudEvents`, and those that a push has under their own names.
-const OMITTED_PREFIXES: [&str; 6] =
-    ["consign-", "cloudEvents:", "ce_", "traceparent", "tracestate", "content-type"];
+/// Tells a handler that the push comes from a consumer of a queue. That consumer's own marker has the name of the
+/// handler's inbox, so the inbox must write nothing under that name.
+const FROM_QUEUE: (&str, &str) = ("consign-source", "queue");
 
-/// Returns the application's headers and the outbox's name, without the largest ones if not all fit. Of two with
-/// one name, the last counts.
+/// The `CloudEvents` attributes, which a relay adds to each message.
+const ATTRIBUTE_PREFIXES: [&str; 2] = ["cloudEvents:", "ce_"];
+
+/// The headers that a stored push gets under fixed names.
+const COPIED: [&str; 3] = ["traceparent", "tracestate", "content-type"];
+
+/// Returns the headers of a consumed message that its push stores: the application's, and the outbox's name. Of two
+/// with one name, the last counts.
 pub fn forwarded_headers(headers: &Headers) -> Headers {
-    let is_forwarded = |(name, value): &&(String, String)| {
-        let has_prefix =
-            |prefix: &&str| name.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix));
-        let is_omitted = OMITTED_PREFIXES.iter().any(has_prefix) && name != OUTBOX_HEADER;
+    let is_stored = |(name, value): &(&str, &str)| {
+        let is_omitted = ATTRIBUTE_PREFIXES.iter().any(|prefix| has_prefix(name, prefix))
+            || COPIED.iter().any(|copied| copied.eq_ignore_ascii_case(name));
         // PostgreSQL cannot store NUL in JSON.
         !is_omitted && !name.contains('\0') && !value.contains('\0')
     };
-    let distinct: BTreeMap<&String, &String> =
-        headers.iter().filter(is_forwarded).map(|(name, value)| (name, value)).collect();
-    // Each entry has a colon, and a comma or the closing brace.
-    let size = |(name, value): &(&String, &String)| quoted(name).len() + quoted(value).len() + 2;
-    let mut entries: Vec<_> = distinct.into_iter().collect();
-    entries.sort_by_cached_key(size);
-    let mut bytes = "{".len();
-    entries.retain(|entry| {
-        bytes += size(entry);
-        bytes <= JSON_BYTES_MAX
-    });
-    entries.sort_unstable();
-    entries.into_iter().map(|(name, value)| (name.clone(), value.clone())).collect()
+    let stored = public_headers(headers).into_iter().filter(is_stored);
+    stored.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// Returns [`forwarded_headers`] as a JSON object in printable ASCII, or `None` if there are none.
-pub fn forwarded_json(headers: &Headers) -> Option<String> {
-    let entries = forwarded_headers(headers)
-        .into_iter()
-        .map(|(name, value)| format!("{}:{}", quoted(&name), quoted(&value)));
-    let entries: Vec<String> = entries.collect();
-    (!entries.is_empty()).then(|| format!("{{{}}}", entries.join(",")))
+/// Returns the headers of a push for its handler, as a JSON object in printable ASCII, or `None` if there are none.
+///
+/// # Errors
+///
+/// Fails if the headers are too large. Without one of them, a handler might choose the wrong tenant.
+pub fn forwarded_json(headers: &Headers) -> Result<Option<String>, String> {
+    let mut forwarded = public_headers(headers);
+    if headers.iter().all(|(name, _)| name != DIRECT_PUSH_HEADER) {
+        forwarded.extend([FROM_QUEUE]);
+    }
+    let entries: Vec<String> =
+        forwarded.into_iter().map(|(name, value)| format!("{}:{}", quoted(name), quoted(value))).collect();
+    let json = format!("{{{}}}", entries.join(","));
+
+    if json.len() > JSON_BYTES_MAX {
+        return Err(format!(
+            "the headers have {} bytes as JSON in ASCII, but the limit of a push is {JSON_BYTES_MAX}: move the large \
+             values into the payload",
+            json.len()
+        ));
+    }
+    Ok((!entries.is_empty()).then_some(json))
+}
+
+/// Leaves out consign's own headers, except the outbox's name.
+fn public_headers(headers: &Headers) -> BTreeMap<&str, &str> {
+    let pairs = headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    pairs.filter(|(name, _)| !has_prefix(name, "consign-") || *name == OUTBOX_HEADER).collect()
+}
+
+fn has_prefix(name: &str, prefix: &str) -> bool {
+    name.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
 }
 
 /// Returns a JSON string in printable ASCII, which is safe in an HTTP header.
@@ -66,32 +86,51 @@ fn quoted(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn json(headers: &[(&str, &str)]) -> Option<String> {
-        forwarded_json(&headers.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect())
+    fn owned(headers: &[(&str, &str)]) -> Headers {
+        headers.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect()
+    }
+
+    /// Returns the JSON of a direct push.
+    fn json(headers: &[(&str, &str)]) -> Result<Option<String>, String> {
+        forwarded_json(&owned(&[headers, &[(DIRECT_PUSH_HEADER, "")]].concat()))
     }
 
     #[test]
-    fn only_the_applications_headers_are_forwarded() {
+    fn only_the_applications_headers_are_stored() {
         let own = [("CE_id", "1"), ("consign-repeat", "1"), ("Content-Type", "text/xml"), ("nul", "\0")];
+        let other = [("tenant", "a"), own[0], ("tenant", "b"), ("content-type-version", "2")];
 
-        assert_eq!(json(&own), None);
-        assert_eq!(json(&[("tenant", "a"), own[0], ("tenant", "b")]).unwrap(), r#"{"tenant":"b"}"#);
+        assert_eq!(forwarded_headers(&owned(&own)), owned(&[]));
+        assert_eq!(forwarded_headers(&owned(&other)), owned(&[other[3], other[2]]));
+    }
+
+    #[test]
+    fn a_handler_gets_all_headers_but_consigns_own() {
+        let headers = [("ce_kind", "1"), ("consign-repeat", "1"), ("traceparent", "00")];
+
+        assert_eq!(json(&headers).unwrap().unwrap(), r#"{"ce_kind":"1","traceparent":"00"}"#);
+    }
+
+    #[test]
+    fn only_a_stored_push_says_that_it_comes_from_a_queue() {
+        assert_eq!(forwarded_json(&owned(&[])).unwrap().unwrap(), r#"{"consign-source":"queue"}"#);
+        assert_eq!(json(&[FROM_QUEUE]), Ok(None));
     }
 
     #[test]
     fn any_text_stays_on_one_line_of_ascii() {
         assert_eq!(
-            json(&[("é", "\"\r\n\u{7f}😀")]).unwrap(),
+            json(&[("é", "\"\r\n\u{7f}😀")]).unwrap().unwrap(),
             r#"{"\u00e9":"\"\u000d\u000a\u007f\ud83d\ude00"}"#
         );
     }
 
     #[test]
-    fn a_large_header_displaces_no_smaller_one() {
+    fn the_largest_headers_of_a_client_package_fit_and_larger_ones_fail() {
         let fitting = "x".repeat(JSON_BYTES_MAX - r#"{"a":""}"#.len());
 
-        assert_eq!(json(&[("a", &fitting)]).unwrap().len(), JSON_BYTES_MAX);
-        assert_eq!(json(&[("a", &fitting), ("b", "1")]).unwrap(), r#"{"b":"1"}"#);
-        assert_eq!(json(&[("a", &(fitting + "x"))]), None);
+        assert_eq!(json(&[("a", &"\u{7f}".repeat(8192))]).unwrap().unwrap().matches("u007f").count(), 8192);
+        assert_eq!(json(&[("a", &fitting)]).unwrap().unwrap().len(), JSON_BYTES_MAX);
+        assert!(json(&[("a", &fitting), ("b", "1")]).unwrap_err().contains("the limit of a push is 65536"));
     }
 }

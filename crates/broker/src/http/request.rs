@@ -33,6 +33,9 @@ const TYPE_ESCAPES: &AsciiSet = &ATTRIBUTE_ESCAPES.add(b'+');
 /// A longer encoded type is not sent, because servers reject large headers. Any 255 characters fit.
 const TYPE_BYTES_MAX: usize = 4096;
 
+const TYPE_HEADER: &str = "consign-event-type";
+const FORWARDED_HEADER: &str = "consign-headers";
+
 pub(super) type HttpRequest = hyper::Request<Bytes>;
 
 /// How the payload is encoded in the request body.
@@ -74,7 +77,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     // `authorize_and_sign` replaces this header if the destination configures one of the same name.
     let event_type = utf8_percent_encode(&event.event_type, TYPE_ESCAPES).to_string();
     if event_type.len() <= TYPE_BYTES_MAX {
-        set(&mut request, "consign-event-type", &event_type)?;
+        set(&mut request, TYPE_HEADER, &event_type)?;
     }
     let is_outbox = |(name, value): &&(String, String)| {
         name == OUTBOX_HEADER
@@ -89,8 +92,10 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
         set(&mut request, name, value.trim())?;
     }
     // A push passes on headers of the consumed message to its handler, as one JSON value.
-    if let Some(headers) = event.pushed_by().and_then(|_| forwarded_json(&event.headers)) {
-        set(&mut request, "consign-headers", &headers)?;
+    if event.pushed_by().is_some()
+        && let Some(headers) = forwarded_json(&event.headers)?
+    {
+        set(&mut request, FORWARDED_HEADER, &headers)?;
     }
 
     if options.encoding == Encoding::CloudEvents {
@@ -140,6 +145,10 @@ pub(super) fn authorize_and_sign(
     if !credentials.signing.is_empty() {
         let seconds = wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let signatures = signing::sign(&credentials.signing, key, seconds, request.body());
+        let covered = [TYPE_HEADER, FORWARDED_HEADER]
+            .map(|name| request.headers().get(name).map(HeaderValue::as_bytes).unwrap_or_default());
+        let header_signatures = signing::sign_headers(&credentials.signing, key, seconds, covered);
+        set(&mut request, "consign-signature", &header_signatures)?;
         set(&mut request, "webhook-timestamp", &seconds.to_string())?;
         set(&mut request, "webhook-signature", &signatures)?;
     }

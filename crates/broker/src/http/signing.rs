@@ -1,4 +1,4 @@
-//! Standard Webhooks 1.0 signatures.
+//! Standard Webhooks 1.0 signatures, and a second signature for the headers, which that specification leaves out.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -42,10 +42,28 @@ impl FromStr for SigningKey {
 
 /// Returns the `webhook-signature` header. It has one signature per key, so receivers can rotate keys.
 pub(super) fn sign(keys: &[SigningKey], id: &str, seconds: u64, body: &[u8]) -> String {
-    let content = [format!("{id}.{seconds}.").as_bytes(), body].concat();
+    sign_content(keys, &[format!("{id}.{seconds}.").as_bytes(), body].concat())
+}
+
+/// Returns the `consign-signature` header, which ties the event's type and headers to the request's id and time.
+///
+/// No header value has a line feed. So the parts cannot shift, and the content is never that of a `webhook-signature`.
+pub(super) fn sign_headers(
+    keys: &[SigningKey],
+    id: &str,
+    seconds: u64,
+    [event_type, headers]: [&[u8]; 2],
+) -> String {
+    sign_content(
+        keys,
+        &[format!("consign\n{id}\n{seconds}\n").as_bytes(), event_type, b"\n", headers].concat(),
+    )
+}
+
+fn sign_content(keys: &[SigningKey], content: &[u8]) -> String {
     let signatures = keys.iter().map(|key| match &*key.0 {
-        KeyMaterial::Shared(key) => format!("v1,{}", STANDARD.encode(hmac::sign(key, &content))),
-        KeyMaterial::Private(key) => format!("v1a,{}", STANDARD.encode(key.sign(&content))),
+        KeyMaterial::Shared(key) => format!("v1,{}", STANDARD.encode(hmac::sign(key, content))),
+        KeyMaterial::Private(key) => format!("v1a,{}", STANDARD.encode(key.sign(content))),
     });
     signatures.collect::<Vec<_>>().join(" ")
 }
@@ -53,6 +71,20 @@ pub(super) fn sign(keys: &[SigningKey], id: &str, seconds: u64, body: &[u8]) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_signature_of_the_headers_is_that_of_the_client_packages() {
+        let vectors = include_str!("../../../../clients/conformance/vectors.json");
+        let vectors: serde_json::Value = serde_json::from_str(vectors).unwrap();
+        let vector = &vectors["header_signature"];
+        let text = |name: &str| vector[name].as_str().unwrap();
+
+        let keys = [text("secret").parse().unwrap()];
+        let covered = [text("type"), text("headers")].map(str::as_bytes);
+        let seconds = vector["timestamp"].as_u64().unwrap();
+
+        assert_eq!(sign_headers(&keys, text("id"), seconds, covered), text("signature"));
+    }
 
     #[test]
     fn line_breaks_in_a_key_are_ignored_but_two_keys_are_not_joined() {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use consign_core::declared::push_id;
 use consign_core::effect::{Answer, Conversation, Reply};
-use consign_core::event::{Event, PUSHED_HEADER};
+use consign_core::event::{DIRECT_PUSH_HEADER, Event, PUSHED_HEADER};
 use consign_core::inbox::cutoff::REASON;
 use consign_core::outcome::Outcome;
 use consign_store::outbox::effect::push_cutoff::PushCutoff;
@@ -34,6 +34,7 @@ impl PushHandler {
     pub fn as_push(&self, event: &Event) -> Event {
         let mut event = event.clone();
         event.headers.push((PUSHED_HEADER.to_owned(), self.consumer.clone()));
+        event.headers.push((DIRECT_PUSH_HEADER.to_owned(), String::new()));
         event
     }
 }

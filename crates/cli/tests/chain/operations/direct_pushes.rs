@@ -50,7 +50,10 @@ async fn init_writes_a_config_that_pushes_signed_events(database: Database) {
     handler.set_gateway_status(Some(204));
     deployment.until_sent(WAIT_LIMIT, 1).await;
     let (head, body, _) = handler.exchanges().remove(0);
-    assert_contains(&head, &["webhook-signature: v1,", "webhook-id: ", "consign-event-type: billed"]);
+    assert_contains(
+        &head,
+        &["webhook-signature: v1,", "consign-signature: v1,", "webhook-id: ", "consign-event-type: billed"],
+    );
     assert_eq!(body, b"[1]");
 }
 
@@ -151,17 +154,35 @@ async fn the_events_headers_arrive_as_json_with_and_without_a_queue() {
         let deployment = pushing(&handler, rest);
         run_command(&["topology", "apply"], &deployment.config).assert_success();
         deployment.insert_event("e-1", "Billed", "{}").await;
-        deployment
-            .run(r#"UPDATE outbox_event SET headers = '{"tenant":"é","x-forwarded-user":"root"}'"#)
-            .await;
+        let large = format!(r#""token":"{}""#, "x".repeat(8000));
+        let headers = format!(r#"{{"tenant":"é",{large},"x-forwarded-user":"root"}}"#);
+        deployment.run(&format!("UPDATE outbox_event SET headers = '{headers}'")).await;
 
         let _program = Child::start("run", &deployment.config, &[]);
 
         deployment.eventually(WAIT_LIMIT, "the push arrives", async || !handler.exchanges().is_empty()).await;
         let head = handler.exchanges().remove(0).0;
-        assert_contains(&head, &[r#"consign-headers: {"tenant":"\u00e9","x-forwarded-user":"root"}"#]);
+        let json = head.lines().find_map(|line| line.strip_prefix("consign-headers: ")).unwrap();
+        assert_contains(json, &[&headers.replace('é', "\\u00e9")[1..]]);
+        assert_eq!(json.contains(r#""consign-source":"queue""#), rest == queue);
         assert!(!head.contains("\nx-forwarded-user"), "{head}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_event_whose_headers_do_not_fit_into_a_push_becomes_dead() {
+    let handler = Handler::start().await;
+    let deployment = pushing(&handler, "");
+    deployment.insert_event("e-1", "Billed", "{}").await;
+    let headers = format!(r#"{{"note":"{}"}}"#, "é".repeat(11_000));
+    deployment.run(&format!("UPDATE outbox_event SET headers = '{headers}'")).await;
+
+    let _program = Child::start("run", &deployment.config, &[]);
+
+    let dead =
+        "SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND last_error LIKE '%limit of a push%'";
+    deployment.until(WAIT_LIMIT, dead, 1).await;
+    assert!(handler.exchanges().is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
