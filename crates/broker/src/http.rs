@@ -67,6 +67,8 @@ pub struct Options {
     pub limits: Limits,
     /// Rules that interpret responses. The first matching rule applies; otherwise the status code decides.
     pub answers: Vec<AnswerRule>,
+    /// The only 2xx status that acknowledges a push, unless a rule matches. `None` accepts any but a web page.
+    pub push_success: Option<u16>,
     /// Maximum number of bytes of a response body that are recorded.
     pub answer_bytes: usize,
     pub lookup: Option<Lookup>,
@@ -103,6 +105,7 @@ impl Options {
             encoding: Encoding::Json,
             limits: Limits { window: 8, deadline: Duration::from_secs(15) },
             answers: Vec::new(),
+            push_success: None,
             answer_bytes: 4096,
             lookup: None,
             allowed: Vec::new(),

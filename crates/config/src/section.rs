@@ -202,6 +202,7 @@ fn read_destinations(
 
     let mut destinations = destination::read_destinations(checker, take(&mut raw.destination), relay);
     destinations.extend(endpoints);
+    push::require_no_content(&raw.consumer, &mut destinations);
     (destinations, names)
 }
 

@@ -191,7 +191,7 @@ pub fn answer_reason(status: u16, remark: &str, body: &[u8]) -> String {
     // Authentication errors often quote the credentials.
     let body = if matches!(status, 401 | 407) { &[] } else { body };
     let text = String::from_utf8_lossy(&body[..body.len().min(BODY_BYTES_READ)]);
-    let in_word = |character: char| character.is_ascii_alphanumeric() || "_-+/=@.%".contains(character);
+    let in_word = |character: char| character.is_ascii_alphanumeric() || "_-+/=@.%$!*~&?".contains(character);
     let mut masked = String::new();
     for piece in text.split_inclusive(|character| !in_word(character)) {
         let word = piece.trim_end_matches(|character| !in_word(character));
@@ -215,7 +215,7 @@ pub fn answer_reason(status: u16, remark: &str, body: &[u8]) -> String {
     FailureReason::Answered(&answer).into()
 }
 
-/// Strips the response body that [`answer_reason`] appended, because logs must not contain bodies.
+/// Strips the response body that [`answer_reason`] appended, because logs and `status` must not contain bodies.
 pub fn without_body(reason: &str) -> &str {
     reason.split_once(BEFORE_BODY).map_or(reason, |(before, _)| before)
 }

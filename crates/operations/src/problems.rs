@@ -11,6 +11,7 @@ use std::time::Duration;
 use consign_config::Config;
 use consign_config::parts::Store;
 use consign_core::finding::{Finding, Severity};
+use consign_core::outcome::without_body;
 use consign_store::outbox::queries::status::Totals;
 use serde::{Serialize, Serializer};
 
@@ -219,6 +220,8 @@ impl RuntimeProblem {
     }
 
     fn with_cause(self, cause: Option<String>) -> Self {
+        // A response may quote a payload, and problems reach terminals, tickets and alerts.
+        let cause = cause.map(|cause| without_body(&cause).to_owned());
         Self { cause: cause.filter(|cause| !cause.is_empty()), ..self }
     }
 

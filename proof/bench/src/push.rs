@@ -90,7 +90,8 @@ impl Bench<'_> {
             let reads = if self.queue.is_kafka { "group" } else { "queue" };
             let consumer = format!(
                 "[inbox]\ntable = \"{MARKERS}\"\n\
-                 [[consumer]]\nname = \"{MARKERS}\"\nsource = \"{NAME}\"\n{reads} = \"{NAME}\"\npush_to = \"{url}\"\n"
+                 [[consumer]]\nname = \"{MARKERS}\"\nsource = \"{NAME}\"\n{reads} = \"{NAME}\"\npush_to = \"{url}\"\n\
+                 success_status = 200\n"
             );
             self.start("run", &(self.queue.scratch.section() + &consumer))?
         } else {

@@ -50,11 +50,12 @@ fn serve(mut stream: &TcpStream, requests: &Sender<Request>, format: i64) -> Opt
             if request.is_push && format >= 5 { 422 } else { 402 }
         } else {
             let hangs = request.name.contains("hangs");
+            let success = if request.is_push { 204 } else { 200 };
             requests.send(request).ok()?;
             if hangs {
                 continue;
             }
-            200
+            success
         };
         write!(stream, "HTTP/1.1 {status} Scenario\r\ncontent-length: 0\r\n\r\n").ok()?;
     }

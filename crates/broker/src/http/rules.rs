@@ -26,6 +26,9 @@ const IN_PROGRESS_RETRY_DELAY: Duration = Duration::from_secs(2);
 /// A maintenance page may ask for an hour, but all pushes would then wait long after the maintenance has ended.
 const PUSH_PAUSE_MAX: Duration = Duration::from_mins(1);
 
+const NOT_SUCCESS_REMARK: &str = ", which is not the status for success; check the URL, and answer 204 or set \
+     success_status (an `answer` rule for a named destination)";
+
 /// Points to the result of a POST that was processed (RFC 9110, section 15.4.4).
 const SEE_OTHER: u16 = 303;
 
@@ -41,7 +44,7 @@ pub(super) enum ReceiverKind {
     /// The receiver of a signed webhook, for which only 2xx is a success (Standard Webhooks, "Delivery success and
     /// failure").
     Webhook,
-    /// The handler of a consumer with `push_to`. It accepts with 2xx and rejects with 422. Any other status may come
+    /// The handler of a consumer with `push_to`. It accepts with 204 by default, and rejects with 422. Any other status may come
     /// from a gateway, a login or a framework in front of it.
     Handler,
 }
@@ -284,15 +287,12 @@ pub(super) fn interpret(
     };
 
     let meaning = match (rule, status) {
-        // The config turns a push's `success_status` into such a rule for the other 2xx codes.
-        (Some(AnswerRule { meaning: Meaning::Unknown, .. }), 200..=299)
-            if is_push && retry_after.is_none() =>
-        {
-            let reason =
-                reason(", which is not the configured status for success; check the URL and success_status");
+        (Some(rule), _) => rule.meaning,
+        // A proxy, a stub or a catch-all route answers 200 although no handler has run.
+        (None, 200..=299) if is_push && options.push_success.is_some_and(|success| success != status) => {
+            let reason = reason(NOT_SUCCESS_REMARK);
             return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)));
         }
-        (Some(rule), _) => rule.meaning,
         (None, 200..=299) if is_push && response.is_web_page() => {
             let reason = reason(" with a web page, which must be a proxy's or a login's; check the URL");
             return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)));

@@ -39,7 +39,11 @@ impl FromStr for Url {
         };
 
         if authority.as_str().contains('@') {
-            return Err("contains a user name: put credentials into auth or auth_file".into());
+            return Err(
+                "contains a user name: put credentials into `auth` or `auth_file` of an HTTP destination, \
+                        which `push_to` can name"
+                    .into(),
+            );
         }
         if authority.host().is_empty() || authority.port_u16().is_none() && authority != authority.host() {
             return Err("has an invalid host or port: write a host, and a port up to 65535".into());

@@ -45,7 +45,7 @@ async fn an_edited_replay_gets_a_new_id_and_each_id_survives_a_crash(database: D
     assert_eq!(crash_during_push(&deployment).await, 1);
     recover(&deployment).await;
 
-    assert_eq!(handler.bodies(200), [b"[1]", b"[1]", b"[2]", b"[2]"]);
+    assert_eq!(handler.bodies(204), [b"[1]", b"[1]", b"[2]", b"[2]"]);
     let ids = handler.ids();
     assert!(ids[0] == ids[1] && ids[1] != ids[2] && ids[2] == ids[3], "{ids:?}");
     assert_eq!(deployment.number(RECORDS).await, 0);

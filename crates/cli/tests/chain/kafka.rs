@@ -133,7 +133,8 @@ async fn a_record_is_pushed_to_a_service_and_left_for_an_external_consumer() {
            url = "http://{}/refunds"
            allow_networks = ["127.0.0.1"]
            duplicates = "recognised"
-           key_hours = 24"#,
+           key_hours = 24
+           answer = [{{ status = [200], outcome = "confirmed" }}]"#,
         stub.address
     );
     let deployment =

@@ -175,7 +175,7 @@ async fn an_inbox_moves_to_a_plain_relay_and_back() {
     let (printed, _printed_handler) = inbox_config(&deployment, "shop").await;
     deployment.insert_event("e-1", "Job", "[1]").await;
     Worker::start(&shop, &["--until-idle"]).assert_exit(0, &["idle: "]).await;
-    assert_eq!(handler.bodies(200), [b"[1]"]);
+    assert_eq!(handler.bodies(204), [b"[1]"]);
 
     let relay = Child::start("run", &printed, &[]);
     deployment.eventually(WAIT_LIMIT, "the record", async || has_record(&deployment, "endpoint").await).await;

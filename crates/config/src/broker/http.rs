@@ -112,10 +112,8 @@ pub fn own_service(
     options.limits.deadline = relay.publish.deadline;
     options.allowed = INTERNAL.iter().filter_map(|network| network.parse().ok()).collect();
     set_concurrency(checker, &format!("{section}.concurrency"), consumer.concurrency, &mut options);
-    if let Some(status) = consumer.success_status {
-        let status = checker.within(&format!("{section}.success_status"), status, 200..=299);
-        options.answers.push(answers::distrust_other_successes(status));
-    }
+    options.push_success = (consumer.success_status)
+        .map(|status| checker.within(&format!("{section}.success_status"), status, 200..=299));
     let signing_files = consumer.signing_files.clone();
     options.credentials = read_credentials(checker, section, &Keys { signing_files, ..Keys::default() });
     DestinationConfig::Http(options.into())

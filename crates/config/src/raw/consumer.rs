@@ -51,8 +51,8 @@ sections! {
         pub push_to: Option<String>,
         /// With a URL in `push_to`: files with the keys that sign each request, as for an HTTP destination.
         pub signing_files: Vec<String>,
-        /// With a URL in `push_to`: the only status that acknowledges a push, such as 204. Any other 2xx is retried, because
-        /// it may come from a proxy or a stub. Without this key, every 2xx but an HTML page is a success.
+        /// With a URL in `push_to`: the only status that acknowledges a push. Any other 2xx is retried, because it may come
+        /// from a proxy or a stub. Default: 204, or with `keeps_records = false` every 2xx but an HTML page.
         pub success_status: Option<u64>,
         /// With a URL in `push_to`: the maximum number of handlers that each process runs at once, 1 to 1000. Default: 8.
         pub concurrency: Option<u64>,

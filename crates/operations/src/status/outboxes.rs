@@ -12,6 +12,7 @@ use consign_config::parts::store::for_each_outbox;
 use consign_config::parts::{self, Store};
 use consign_config::{Config, OutboxConfig};
 use consign_core::finding::counted;
+use consign_core::outcome::without_body;
 use consign_core::ports::StoreError;
 use consign_core::systemic::SPACE_IN_ROUTE_KEY;
 use consign_store::SourceTable;
@@ -448,7 +449,7 @@ fn failing_route(outbox: &str, stuck: Stuck) -> FailingRoute {
         since_seconds: stuck.since.as_secs_f64(),
         paused: stuck.paused,
         waiting: stuck.waiting,
-        reason: stuck.reason,
+        reason: without_body(&stuck.reason).to_owned(),
     }
 }
 

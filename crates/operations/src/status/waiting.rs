@@ -10,6 +10,7 @@ use std::sync::Arc;
 use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig, topology};
 use consign_core::finding::counted;
+use consign_core::outcome::without_body;
 use consign_core::ports::StoreError;
 use consign_core::printed::shell_option;
 use consign_core::route::DestinationName;
@@ -64,7 +65,7 @@ impl GroupRow {
             count: group.count,
             oldest_seconds: group.age.as_secs_f64(),
             example: group.example.clone(),
-            error: group.error.clone(),
+            error: without_body(&group.error).to_owned(),
             truncated,
         }
     }
@@ -127,7 +128,7 @@ fn failing_pushes_note(config: &Config, group: &Group) -> Option<String> {
          `consign retry {}`; {}",
         counted(group.count, "push"),
         event_types(group),
-        group.error,
+        without_body(&group.error),
         shell_option("--consumer", consumer),
         skip_advice(consumer, group.count),
     ))

@@ -254,6 +254,7 @@ fn a_reason_quotes_the_printable_start_of_the_body_without_secrets() {
         (500, &*"é".repeat(2_000), &*long),
         (503, "", ""),
         (403, "card 4242424242424242 of ann@shop.example at /hooks/abc", ", body: card *** of *** at ***"),
+        (403, "Cannot POST /hooks/abc$HOME9?key=a~b", ", body: Cannot POST ***"),
         (403, "unknown: user", ", body: unknown user"),
         (403, "opensesame is revoked", ""),
         (401, "no such key: abc", ""),

@@ -47,7 +47,6 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, url: &str) -> any
     draft.add("\n# Gets every event in a POST request. The handler deduplicates by the header webhook-id.\n[[consumer]]");
     draft.set("name", arguments.name.as_deref().unwrap_or("app"));
     draft.set("push_to", url);
-    draft.add("success_status = 204    # the packages answer 204; a 200 may come from a proxy or a stub");
     if draft.is_ordered() {
         draft.set("ordered", true);
     }

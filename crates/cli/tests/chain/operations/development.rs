@@ -33,7 +33,7 @@ async fn only_until_idle_goes_on_if_the_port_of_the_dashboard_is_taken() {
     run_with_variables(&["run"], &deployment.config, &listen).assert_stderr(1, &["cannot listen on"]);
     run_with_variables(&UNTIL_IDLE, &deployment.config, &listen).assert_stderr(0, &["without the dashboard"]);
 
-    assert_eq!(handler.bodies(200), [b"[1]"]);
+    assert_eq!(handler.bodies(204), [b"[1]"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,7 +72,7 @@ async fn after_the_reset_of_the_guide_a_test_can_use_the_same_ids_again() {
         run_command(&UNTIL_IDLE, &deployment.config).assert_success();
     }
 
-    assert_eq!(handler.bodies(200).len(), 2);
+    assert_eq!(handler.bodies(204).len(), 2);
     assert_eq!(consuming.number("SELECT points FROM points_account WHERE user_id = 7").await, 2);
 }
 

@@ -41,10 +41,11 @@ async fn init_writes_a_config_that_pushes_signed_events(database: Database) {
     // The client packages store their markers in this table.
     assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
 
+    // The handler answers 200, as a stub in its place would.
+    handler.set_gateway_status(Some(200));
     let _program = Child::start("run", config, &[]);
     deployment.insert_event("e-1", "Billed", "[1]").await;
 
-    // The handler answers 200, as a stub in its place would.
     let distrusted = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%success_status%'";
     deployment.until(WAIT_LIMIT, distrusted, 1).await;
     handler.set_gateway_status(Some(204));
@@ -110,7 +111,7 @@ async fn a_corrected_event_keeps_the_id_that_the_handler_may_have_applied() {
     deployment.until_sent(WAIT_LIMIT, 1).await;
     let mut ids = handler.ids();
     ids.dedup();
-    assert_eq!((ids.len(), handler.bodies(200)), (1, vec![b"[1]".to_vec()]), "{ids:?}");
+    assert_eq!((ids.len(), handler.bodies(204)), (1, vec![b"[1]".to_vec()]), "{ids:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -186,6 +187,54 @@ async fn an_event_whose_headers_do_not_fit_into_a_push_becomes_dead() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_200_acknowledges_a_push_only_if_the_config_says_so() {
+    let distrusted = "status <> 'SENT' AND last_error LIKE '%success_status%'";
+    let named = "[destination.service]\ntype = 'http'\nurl = 'URL'\nallow_networks = ['127.0.0.1']\n\
+                 duplicates = 'harmless'\n";
+    let with_rule = format!("{named}answer = [{{ status = [200], outcome = 'confirmed' }}]");
+
+    for (rest, state) in [
+        ("", distrusted),
+        (named, distrusted),
+        ("success_status = 200", "status = 'SENT'"),
+        ("keeps_records = false", "status = 'SENT'"),
+        (with_rule.as_str(), "status = 'SENT'"),
+    ] {
+        let handler = Handler::start().await;
+        handler.set_gateway_status(Some(200));
+        let deployment = pushing(&handler, "");
+        let mut config = deployment.read_config();
+        if rest.starts_with(named) {
+            config = config.replace(&handler.url, "service");
+        }
+        deployment.write_config(&format!("{config}\n{}", rest.replace("URL", &handler.url)));
+        deployment.insert_event("e-1", "Billed", "{}").await;
+
+        let _program = Child::start("run", &deployment.config, &[]);
+
+        deployment.until(WAIT_LIMIT, &format!("SELECT COUNT(*) FROM outbox_event WHERE {state}"), 1).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_prints_no_response_body() {
+    let handler = Handler::start().await;
+    let deployment = pushing(&handler, "");
+    deployment.insert_event("e-1", "Billed", r#"["echo","reject","hunter"]"#).await;
+    deployment.insert_event("e-2", "Mailed", r#"["echo","fail","hunter"]"#).await;
+    let _program = Child::start("run", &deployment.config, &[]);
+    deployment
+        .until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%hunter%'", 2)
+        .await;
+
+    for command in [&["status"][..], &["status", "--json"], &["status", "--details"]] {
+        let output = run_command(command, &deployment.config);
+        assert!(output.mentions("status 422") && !output.mentions("hunter"), "{command:?}");
+    }
+    assert!(run_command(&["trace", "e-1"], &deployment.config).mentions("hunter"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_the_handlers_own_answer_counts() {
     for status in [303, 400] {
         let handler = Handler::start().await;
@@ -240,7 +289,7 @@ async fn with_order_an_event_waits_for_the_previous_one_of_its_aggregate() {
     handler.fix();
 
     deployment.until_sent(WAIT_LIMIT, 2).await;
-    assert_eq!(handler.bodies(200), [&br#""fail""#[..], br#""second""#]);
+    assert_eq!(handler.bodies(204), [&br#""fail""#[..], br#""second""#]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

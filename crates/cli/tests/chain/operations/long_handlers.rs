@@ -13,7 +13,7 @@ const OVERDUE: &str = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '
 const SENT: &str = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
 
 fn hanging_pushes(handler: &Handler) -> usize {
-    handler.bodies(200).iter().filter(|body| body.starts_with(br#"["hang"#)).count()
+    handler.bodies(204).iter().filter(|body| body.starts_with(br#"["hang"#)).count()
 }
 
 /// `sent` counts the pushes that are SENT.

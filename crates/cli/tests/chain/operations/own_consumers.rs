@@ -28,7 +28,7 @@ async fn a_pushed_message_has_one_effect_although_both_sides_are_killed(deployme
     let keys = format!(
         "push_to = 'service'\nkey = 'order:{{id}}'\nbind.id = {{ pointer = '/order', type = 'integer' }}\n\
          [destination.service]\ntype = 'http'\nurl = 'http://{}/refunds'\nallow_networks = ['127.0.0.1']\n\
-         duplicates = 'recognised'\nkey_hours = 24",
+         duplicates = 'recognised'\nkey_hours = 24\nanswer = [{{ status = [200], outcome = 'confirmed' }}]",
         stub.address
     );
     deployment.copy_config("consign.toml", |text| billing(text.split("[[consumer]]").next().unwrap(), &keys));

@@ -22,7 +22,7 @@ type Exchange = (String, Vec<u8>, u16);
 
 /// An endpoint. It answers 422 to a body with the word `reject`, and 500 to one with `fail`, until it is fixed.
 /// With the word `later`, it also asks for a retry in an hour. With `locked`, it fails as a client package does
-/// while the marker is locked. To `["hang"]`, it answers only once it is fixed.
+/// while the marker is locked. To `["hang"]`, it answers only once it is fixed. With `echo`, its error quotes the body.
 pub struct Handler {
     pub url: String,
     state: Arc<Mutex<State>>,
@@ -95,7 +95,7 @@ async fn serve(mut stream: BufReader<TcpStream>, state: Arc<Mutex<State>>) -> Op
         let status = {
             let mut state = state.lock().unwrap();
             let failure = [("reject", 422), ("fail", 500)].into_iter().find(|(word, _)| text.contains(word));
-            let status = failure.filter(|_| !state.is_fixed).map_or(200, |(_, status)| status);
+            let status = failure.filter(|_| !state.is_fixed).map_or(204, |(_, status)| status);
             let status = state.gateway_status.unwrap_or(status);
             state.exchanges.push((head, body, status));
             status
@@ -104,8 +104,11 @@ async fn serve(mut stream: BufReader<TcpStream>, state: Arc<Mutex<State>>) -> Op
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
         let retry_after = if text.contains("later") { "retry-after: 3600\r\n" } else { "" };
-        let answer =
-            if status == 500 && text.contains("locked") { locked_marker_answer() } else { String::new() };
+        let answer = match status {
+            500 if text.contains("locked") => locked_marker_answer(),
+            422 | 500 if text.contains("echo") => text,
+            _ => String::new(),
+        };
         let length = answer.len();
         let response =
             format!("HTTP/1.1 {status} Test\r\n{retry_after}content-length: {length}\r\n\r\n{answer}");
@@ -176,7 +179,7 @@ async fn payloads_arrive_byte_for_byte(database: Database, change: &str) {
     let _program = Child::start("run", &deployment.config, &[]);
 
     deployment.until(WAIT_LIMIT, SENT_PUSHES, 7).await;
-    let mut received = handler.bodies(200);
+    let mut received = handler.bodies(204);
     received.sort();
     received.dedup();
     payloads.sort_unstable();
@@ -331,7 +334,7 @@ async fn pushes_outlast_a_gateway_that_answers(status: u16) {
 
     handler.set_gateway_status(None);
     deployment.until(WAIT_LIMIT, SENT_PUSHES, 2).await;
-    let mut applied = handler.bodies(200);
+    let mut applied = handler.bodies(204);
     applied.sort();
     assert_eq!(applied, payloads.map(str::as_bytes));
 }
@@ -359,7 +362,7 @@ async fn a_request_for_a_later_retry_delays_no_other_push() {
     deployment.insert_event("other", "Billed", "[1]").await;
 
     deployment.until(WAIT_LIMIT, SENT_PUSHES, 1).await;
-    assert_eq!((handler.bodies(500).len(), handler.bodies(200).len()), (1, 1));
+    assert_eq!((handler.bodies(500).len(), handler.bodies(204).len()), (1, 1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -405,14 +408,14 @@ async fn with_order_a_message_waits_for_the_previous_one_of_its_aggregate() {
     let _program = Child::start("run", &deployment.config, &[]);
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consumed_operation", 3).await;
     wait_until("the first message is retried", async || {
-        handler.bodies(500).len() > 2 && !handler.bodies(200).is_empty()
+        handler.bodies(500).len() > 2 && !handler.bodies(204).is_empty()
     })
     .await;
 
     handler.fix();
 
     deployment.until(WAIT_LIMIT, SENT_PUSHES, 3).await;
-    let mut accepted = handler.bodies(200);
+    let mut accepted = handler.bodies(204);
     accepted.dedup();
     assert_eq!(accepted, [&br#""other""#[..], br#""fail""#, br#""second""#]);
 }

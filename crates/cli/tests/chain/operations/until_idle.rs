@@ -148,5 +148,5 @@ async fn it_follows_the_due_rows_of_a_source_table_through_a_queue_to_a_handler(
 
     run(&deployment, "55s").assert_success();
 
-    assert_eq!(handler.bodies(200), [b"[1]"]);
+    assert_eq!(handler.bodies(204), [b"[1]"]);
 }

@@ -97,7 +97,7 @@ async fn check_skip(database: Database, origin: Origin) {
     handler.fix();
     run_command(&["dead", "requeue", "--consumer", "billing"], config).assert_success();
     deployment
-        .eventually(WAIT_LIMIT, "the requeued pushes arrive", async || handler.bodies(200).len() == 3)
+        .eventually(WAIT_LIMIT, "the requeued pushes arrive", async || handler.bodies(204).len() == 3)
         .await;
 }
 
@@ -155,7 +155,7 @@ async fn retry_sends_the_pushes_of_one_consumer() {
         run_command(&["retry", "--consumer", "other"], config).assert_stderr(1, &["no consumer \"other\""]);
         run_command(&["retry", "--consumer", "billing"], config).assert_stderr(0, &["retried 3 events"]);
 
-        deployment.eventually(WAIT_LIMIT, "the pushes arrive", async || handler.bodies(200).len() == 3).await;
+        deployment.eventually(WAIT_LIMIT, "the pushes arrive", async || handler.bodies(204).len() == 3).await;
         deployment.until(WAIT_LIMIT, WAITING, 1).await;
     }
 }

@@ -205,9 +205,3 @@ pub fn check_follow_ups(
     }
     limited
 }
-
-/// Returns the rule for a push consumer's `success_status`: every other 2xx gets an unknown outcome.
-pub(super) fn distrust_other_successes(success: u16) -> AnswerRule {
-    let condition = Condition { statuses: vec![200..=success - 1, success + 1..=299], values: Vec::new() };
-    AnswerRule { condition, meaning: Meaning::Unknown, event: None, reference: None }
-}

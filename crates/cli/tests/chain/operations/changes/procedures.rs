@@ -276,5 +276,5 @@ async fn staging_sends_no_copy_of_a_source_row() {
 
     staging.run("INSERT INTO outbox VALUES ('b', 'Billed', '[2]', NULL)").await;
     run_command(&["run", "--until-idle", "--timeout", "55s"], &staging.config).assert_success();
-    assert_eq!(provider.bodies(200), [b"[2]"]);
+    assert_eq!(provider.bodies(204), [b"[2]"]);
 }
