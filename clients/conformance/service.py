@@ -13,10 +13,10 @@ from typing import Any
 from uuid import uuid4
 
 from sqlalchemy import URL
-from standardwebhooks.webhooks import Webhook
 
 from projects import Variant
 from servers import DEADLINE_SECONDS, Database, Link, Processes
+from signatures import sign_push
 
 # The event type needs percent-encoding in HTTP.
 TYPE = "Order paid+é"
@@ -102,17 +102,19 @@ class Service:
         time.sleep(((result["retry_after_ms"] or 0) + 2) / 1000)
         return "{action} {outcome}".format_map(result)
 
-    def sign(self, body: bytes, secret: str = "", age: timedelta = timedelta()) -> dict[str, str]:
-        """Returns the headers of a pushed message, signed by the official library."""
+    def sign(
+        self, body: bytes, secret: str = "", age: timedelta = timedelta(), forwarded: str | None = None
+    ) -> dict[str, str]:
+        """Returns the headers of a pushed message. `forwarded` is the JSON of its event's headers."""
         key, sent = str(uuid4()), datetime.now(UTC) - age
-        return {
+        headers = {
             "Content-Type": "application/json",
             "Consign-Event-Type": ENCODED_TYPE,
             "Idempotency-Key": key,
-            "webhook-id": key,
-            "webhook-timestamp": str(int(sent.timestamp())),
-            "webhook-signature": Webhook(secret or self.secret).sign(key, sent, body),
         }
+        if forwarded is not None:
+            headers["Consign-Headers"] = forwarded
+        return sign_push(secret or self.secret, key, body.decode(), headers, sent)
 
     def push(
         self, adapter: str, payload: object, headers: dict[str, str] | None = None, method: str = "POST"
@@ -140,10 +142,10 @@ class Service:
         self.until("a working pool", lambda: all(self.handle(Order()) == "ack applied" for _ in range(4)))
 
     def markers(self, key: str) -> list[tuple[Any, ...]]:
+        """Leaves out the copies of markers."""
         columns = "consumer_name, event_id, fingerprint"
-        return self.database.rows(
-            f"SELECT {columns} FROM {self.prefix}consumed_operation WHERE business_key = '{key}'"
-        )
+        condition = f"business_key = '{key}' AND comparison_version IS NULL"
+        return self.database.rows(f"SELECT {columns} FROM {self.prefix}consumed_operation WHERE {condition}")
 
     def stored(self, order: "Order") -> tuple[int, int]:
         """Returns the order's numbers of effects and of markers."""

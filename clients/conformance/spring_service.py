@@ -141,8 +141,7 @@ def check_listener(
 
     assert take_dead_letters() == []
     assert rows("SELECT id FROM award WHERE id < 1000 ORDER BY id") == [(1,), (10,), (200,)]
-    markers = "SELECT consumer_name, business_key FROM consumed_operation WHERE business_key LIKE 'order:%'"
+    originals = "FROM consumed_operation WHERE comparison_version IS NULL"
+    markers = f"SELECT consumer_name, business_key {originals} AND business_key LIKE 'order:%'"
     assert sorted(rows(markers)) == [("points", f"order:{number}:paid") for number in (10, 1, 200)]
-    assert rows("SELECT business_key FROM consumed_operation WHERE event_id = 'event-200'") == [
-        ("order:200:paid",)
-    ]
+    assert rows(f"SELECT business_key {originals} AND event_id = 'event-200'") == [("order:200:paid",)]

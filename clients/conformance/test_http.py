@@ -1,11 +1,13 @@
 """The HTTP adapters. Each test runs on every adapter of its variant."""
 
 import json
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 import pytest
 
 from service import Order, Service, encode, new_secret
+from signatures import sign_push
 
 pytestmark = pytest.mark.servers
 
@@ -28,32 +30,67 @@ def test_failing_handler_leaves_the_count_of_attempts_to_consign(service: Servic
     assert {service.push(service.variant.adapters[0], order)[0] for _ in range(9)} == {500}
 
 
-def test_consigns_own_marker_does_not_hide_a_pushed_message(service: Service) -> None:
-    order = Order()
-    columns = f"{service.prefix}consumed_operation (consumer_name, business_key)"
-    service.database.execute(f"INSERT INTO {columns} VALUES ('{service.name}', '{order.key}')")
-    headers = service.sign(encode(order)) | {"Idempotency-Key": "not signed"}
-
-    assert service.push(service.variant.adapters[0], order, headers)[0] == 204
-    assert service.stored(order) == (1, 2)
-    assert (f"{service.name}:pushed", headers["webhook-id"]) in [
-        row[:2] for row in service.markers(order.key)
-    ]
-
-
-def test_handler_gets_the_events_own_headers(service: Service) -> None:
-    cases = [
-        ({"Consign-Headers": json.dumps({"Tenant": "café", "other": 5})}, "café"),
-        ({"Consign-Headers": json.dumps({"tenant": "event"}), "Tenant": "request"}, "request"),
-        *(({"Consign-Headers": damaged, "Tenant": "kept"}, "kept") for damaged in ("{", "null", "[" * 4000)),
-    ]
+def test_handler_gets_only_the_events_own_headers(service: Service) -> None:
+    events = [{"Tenant": "café", "other": 5}, {"tenant": "café", "token": "x" * 5000}]
     for adapter in service.variant.adapters:
-        for headers, tenant in cases:
+        for event in events:
             order = Order()
             order["record"] = f"INSERT INTO note VALUES ('{order['id']}', '{{tenant}}')"
+            headers = service.sign(encode(order), forwarded=json.dumps(event)) | {"Tenant": "not signed"}
 
-            assert service.push(adapter, order, service.sign(encode(order)) | headers)[0] == 204
-            assert service.notes(order) == [tenant], adapter
+            assert service.push(adapter, order, headers)[0] == 204
+            assert service.notes(order) == ["café"], adapter
+
+
+def test_damaged_event_headers_count_as_none(service: Service) -> None:
+    for damaged in ("{", "null", "[" * 4000):
+        order = Order()
+        headers = service.sign(encode(order), forwarded=damaged)
+
+        assert service.push(service.variant.adapters[0], order, headers)[0] == 204
+
+
+def test_type_and_headers_must_be_those_that_were_signed(service: Service) -> None:
+    service.register("Other", key="other:{id}")
+    for adapter in service.variant.adapters:
+        order = Order()
+        signed = service.sign(encode(order), forwarded='{"tenant":"a"}')
+        another = service.sign(encode(order), forwarded='{"tenant":"a"}')
+        refused = [
+            signed | {"Consign-Event-Type": "Other"},
+            signed | {"Consign-Headers": '{"tenant":"b"}'},
+            signed | {"Consign-Signature": another["Consign-Signature"]},
+            {name: value for name, value in signed.items() if name != "Consign-Headers"},
+        ]
+        for headers in refused:
+            assert service.push(adapter, order, headers)[0] == 401, headers
+        assert service.stored(order) == (0, 0)
+
+        rotating = f"{another['Consign-Signature']} {signed['Consign-Signature']}"
+        assert service.push(adapter, order, signed | {"Consign-Signature": rotating})[0] == 204
+
+
+def test_push_of_an_earlier_consign_is_refused_with_the_remedy(service: Service) -> None:
+    order = Order()
+    headers = service.sign(encode(order))
+    del headers["Consign-Signature"]
+
+    status, text = service.push(service.variant.adapters[0], order, headers)
+
+    assert (status, "upgrade consign" in text) == (401, True)
+    assert service.stored(order) == (0, 0)
+
+
+def test_this_suite_signs_the_headers_as_consign_does() -> None:
+    """crates/broker/src/http/signing.rs checks the same vector."""
+    vector = json.loads(Path(__file__).with_name("vectors.json").read_text())["header_signature"]
+    headers = {"Consign-Event-Type": vector["type"], "Consign-Headers": vector["headers"]}
+
+    signed = sign_push(
+        vector["secret"], vector["id"], "{}", headers, datetime.fromtimestamp(vector["timestamp"], UTC)
+    )
+
+    assert signed["Consign-Signature"] == vector["signature"]
 
 
 def test_wrong_signature_is_refused(service: Service) -> None:

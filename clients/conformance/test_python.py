@@ -1,5 +1,6 @@
 """Runs clients/python/tests, which have the cases that concern only Python, against the installed wheel."""
 
+import os
 import sys
 from collections.abc import Callable
 
@@ -18,5 +19,5 @@ def test_pythons_own_tests_pass(kind: str, excluded: str, databases: Callable[[s
     PACKAGE.run(
         [sys.executable, "-m", "pytest", "--quiet", "--tb=short", "tests", f"--ignore=tests/{excluded}"],
         DATABASE_URL=sqlalchemy_url(databases(kind).url),
-        PYTHONPATH=str(ROOT / "examples/python"),
+        PYTHONPATH=os.pathsep.join(str(ROOT / each) for each in ("examples/python", "clients/conformance")),
     )

@@ -4,15 +4,14 @@ import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from datetime import UTC, datetime
 from itertools import count
 from typing import Any
 from uuid import uuid4
 
 import pytest
-from standardwebhooks.webhooks import Webhook
 
 from servers import Broker
+from signatures import sign_push
 from spring_service import PROJECT, SpringService, check_listener, new_database, running
 from variants_java import jdbc_url
 
@@ -79,15 +78,8 @@ def insert_marker(key: str) -> str:
 
 def push(spring: SpringService, path: str, event_id: str, payload: object, headers: dict[str, str]) -> int:
     body = json.dumps(payload)
-    now = datetime.now(UTC)
-    signed = {
-        "Content-Type": "application/json",
-        "Consign-Event-Type": "Pushed",
-        "webhook-id": event_id,
-        "webhook-timestamp": str(int(now.timestamp())),
-        "webhook-signature": Webhook(spring.secret).sign(event_id, now, body),
-    }
-    return spring.post(path, body.encode(), signed | headers)[0]
+    usual = {"Content-Type": "application/json", "Consign-Event-Type": "Pushed"}
+    return spring.post(path, body.encode(), sign_push(spring.secret, event_id, body, usual | headers))[0]
 
 
 def test_spring_service_builds() -> None:
@@ -124,7 +116,7 @@ def test_hook_selects_the_tenants_database_for_the_marker_and_the_effect(
     spring: SpringService, event_id: str
 ) -> None:
     order = next(ORDERS)
-    markers = f"SELECT 1 FROM consumed_operation WHERE event_id = '{event_id}'"
+    markers = f"SELECT 1 FROM consumed_operation WHERE event_id = '{event_id}' AND comparison_version IS NULL"
 
     with new_database("mysql" if spring.database.is_mysql else "postgres") as database:
         spring.check("add-tenant", name="b", url=jdbc_url(database.url))

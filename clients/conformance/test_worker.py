@@ -1,5 +1,6 @@
 """The worker, which runs an inbox's handlers with consign as its child process."""
 
+import json
 import os
 import re
 import signal
@@ -9,7 +10,6 @@ import tomllib
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing
-from datetime import UTC, datetime
 from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -17,13 +17,13 @@ from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 from uuid import uuid4
 
 import pytest
-from standardwebhooks.webhooks import Webhook
 
 import variants_node
 import variants_python
 from projects import plain_url
 from servers import DEADLINE_SECONDS, Database, reserved_port
 from service import running
+from signatures import sign_push
 from workers import Program, Site, Worker, command_line, is_running
 
 pytestmark = pytest.mark.servers
@@ -159,17 +159,12 @@ def test_type_with_a_stuck_handler_cannot_exceed_the_concurrency(site: Site) -> 
     site.until_started(1)
     config = derived_config(site)
     port = urlsplit(tomllib.loads(config.read_text())["consumer"][0]["push_to"]).port
-    signer = Webhook(config.with_name("webhook.key").read_text().strip())
+    secret = config.with_name("webhook.key").read_text().strip()
 
     def push(event_type: str) -> int:
         """Pushes as consign does once it has stopped counting the stuck handler, after five minutes."""
-        key, now, body = str(uuid4()), datetime.now(UTC), '{"sql": []}'
-        headers = {
-            "Consign-Event-Type": event_type,
-            "webhook-id": key,
-            "webhook-timestamp": str(int(now.timestamp())),
-            "webhook-signature": signer.sign(key, now, body),
-        }
+        body = '{"sql": []}'
+        headers = sign_push(secret, str(uuid4()), body, {"Consign-Event-Type": event_type})
         with closing(HTTPConnection("127.0.0.1", port, timeout=DEADLINE_SECONDS)) as connection:
             connection.request("POST", "/", body, headers)
             return connection.getresponse().status
@@ -571,3 +566,20 @@ def test_djangos_connections_are_kept_and_replaced_after_a_restart(site: Site) -
 
     site.until_all_sent()
     assert len(site.effects()) == 11 and site.effects()[-1] not in sessions
+
+
+def test_largest_headers_of_emit_reach_a_handler_and_larger_ones_fail(site: Site) -> None:
+    # In the push, each of these characters takes six bytes.
+    lengths = {site.emit(): 8180, site.emit(): 11_000}
+    for job, length in lengths.items():
+        headers = json.dumps({"a": "\x7f" * length}, ensure_ascii=False)
+        site.database.execute(
+            f"UPDATE {site.prefix}outbox_event SET headers = '{headers}' WHERE event_id = '{job}'"
+        )
+    fitting, larger = lengths
+
+    site.start()
+
+    site.until("both results", site.events, {fitting: "SENT", larger: "DEAD"})
+    assert site.effects() == [fitting]
+    assert "the limit of a push" in site.events("last_error")[larger]

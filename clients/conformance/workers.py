@@ -150,7 +150,8 @@ class Site:
 
     def markers(self) -> set[tuple[Any, ...]]:
         columns = "consumer_name, business_key, event_id, fingerprint"
-        return set(self.database.rows(f"SELECT {columns} FROM {self.prefix}consumed_operation"))
+        table = f"{self.prefix}consumed_operation"
+        return set(self.database.rows(f"SELECT {columns} FROM {table} WHERE comparison_version IS NULL"))
 
     def resend_all(self) -> None:
         self.database.execute(f"UPDATE {self.prefix}outbox_event SET status = 'NEW', sent_at = NULL")

@@ -22,6 +22,8 @@ const (
 	maxClockSkew   = 5 * time.Minute
 )
 
+var errOldSender = errors.New("the request has no Consign-Signature: upgrade consign to the version of this package")
+
 // HTTPHandler returns the endpoint for the messages that consign pushes. It verifies their Standard Webhooks
 // signature with secret, which starts with "whsec_".
 func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
@@ -43,6 +45,9 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 			http.Error(w, "cannot read the body", http.StatusRequestTimeout)
 			return
 		} else if err := verify(key, r.Header, body); err != nil {
+			if errors.Is(err, errOldSender) {
+				in.warn(r.Context(), "refused a push", "err", err)
+			}
 			http.Error(w, err.Error(), http.StatusUnauthorized)
 			return
 		}
@@ -65,35 +70,47 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 	}), nil
 }
 
-// pushedHeaders returns the event's own headers, which consign sends as a JSON object, and those of the request.
+// pushedHeaders returns the event's own headers, which consign sends as a JSON object.
 func pushedHeaders(request http.Header) map[string]string {
 	var event map[string]any
 	_ = json.Unmarshal([]byte(request.Get("Consign-Headers")), &event) // most events have none
-	headers := make(map[string]string, len(event)+len(request))
+	headers := make(map[string]string, len(event))
 	for name, value := range event {
 		if text, ok := value.(string); ok {
 			headers[strings.ToLower(name)] = text
 		}
 	}
-	for name, values := range request {
-		headers[strings.ToLower(name)] = strings.Join(values, ", ")
-	}
 	return headers
 }
 
+// verify checks the Standard Webhooks signature, which covers only the id, the time and the body, and
+// Consign-Signature, which covers the type and the headers.
 func verify(key []byte, header http.Header, body []byte) error {
 	id, timestamp := header.Get("webhook-id"), header.Get("webhook-timestamp")
-	mac := hmac.New(sha256.New, key)
-	mac.Write([]byte(id + "." + timestamp + "."))
-	mac.Write(body)
-	expected := []byte("v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil)))
-	matches := func(signature string) bool { return hmac.Equal([]byte(signature), expected) }
-	if id == "" || !slices.ContainsFunc(strings.Fields(header.Get("webhook-signature")), matches) {
+	if id == "" || !isSigned(key, header.Get("webhook-signature"), id+"."+timestamp+".", body) {
 		return errors.New("the signature is missing or wrong")
 	}
+
+	if header.Get("Consign-Signature") == "" {
+		return errOldSender
+	}
+	covered := []string{"consign", id, timestamp, header.Get("Consign-Event-Type"), header.Get("Consign-Headers")}
+	if !isSigned(key, header.Get("Consign-Signature"), strings.Join(covered, "\n"), nil) {
+		return errors.New("the signature of the type and the headers is wrong")
+	}
+
 	seconds, err := strconv.ParseInt(timestamp, 10, 64)
 	if err != nil || time.Since(time.Unix(seconds, 0)).Abs() > maxClockSkew {
 		return errors.New("the timestamp is more than five minutes off")
 	}
 	return nil
+}
+
+func isSigned(key []byte, signatures, text string, body []byte) bool {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(text))
+	mac.Write(body)
+	expected := []byte("v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+	matches := func(signature string) bool { return hmac.Equal([]byte(signature), expected) }
+	return slices.ContainsFunc(strings.Fields(signatures), matches)
 }

@@ -18,9 +18,6 @@ import (
 )
 
 const (
-	// consign's own marker for a pushed message has the consumer's name. Under that name, the handler would
-	// take every request for a duplicate.
-	pushedSuffix      = ":pushed"
 	maxNameCharacters = 64 - len(pushedSuffix)
 	maxMessageIDBytes = 255
 )
@@ -36,7 +33,7 @@ type Message struct {
 type Metadata struct {
 	ID   string
 	Type string
-	// Headers have lower-case names. A pushed message has those of its event and of its HTTP request.
+	// Headers have lower-case names. A pushed message has those of its event, and none of its HTTP request.
 	Headers map[string]string
 }
 
@@ -186,6 +183,7 @@ func (in *Inbox[Tx]) deliverAndCount(
 	op := operation[Tx]{consumer: in.name, pushed: pushed}
 	if pushed {
 		op.consumer += pushedSuffix
+		op.fromQueue = headers["consign-source"] == "queue"
 	}
 	expired := ctx.Err() != nil
 	b := in.store.transactions(in.txOptions)

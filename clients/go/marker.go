@@ -45,6 +45,9 @@ type operation[Tx any] struct {
 	pushed         bool
 	sessionChanged sync.Mutex // locked while MySQL's session has the lock timeout of a push
 
+	fromQueue bool     // the other name belongs to consign's consumer, which would take a copy for its own marker
+	other     []string // the fingerprint of the marker under the other name, if there is one
+
 	started  bool // run was called
 	returned bool // run returned nil
 	unused   bool // run did not use its transaction
@@ -62,7 +65,18 @@ func (in *Inbox[Tx]) apply(ctx context.Context, op *operation[Tx], b boundary[Tx
 	if err != nil {
 		return Failed, err
 	}
+	if op.fromQueue {
+		// On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
+		if err := rollBack(ctx, b, func(tx Tx) error { return in.readOther(ctx, op, tx, false) }); err != nil {
+			return Failed, err
+		}
+	}
 	err = b.run(ctx, func(tx Tx) error { return in.attempt(ctx, op, tx, b, canUpdate) })
+	if len(op.other) > 0 && !errors.Is(err, errEnded) {
+		if outcome, refusal := op.compare(op.other[0]); err == nil || refusal != nil {
+			return outcome, refusal
+		}
+	}
 	if err == nil {
 		return Applied, nil
 	}
@@ -87,15 +101,24 @@ func (in *Inbox[Tx]) apply(ctx context.Context, op *operation[Tx], b boundary[Tx
 		}
 		return Failed, err
 	case strings.HasPrefix(fingerprints[0], provisionalPrefix):
-		partly := &RejectError{ErrPartlyApplied.Error(), ErrPartlyApplied}
+		outcome, partly := op.compare(fingerprints[0])
 		if !op.started {
-			return Rejected, partly
+			return outcome, partly
 		}
-		return Rejected, errors.Join(partly, err)
+		return outcome, errors.Join(partly, err)
 	case op.started || readErr != nil || errors.Is(err, errEnded):
 		op.inDoubt = true
 		return Failed, errors.Join(err, readErr)
-	case op.fingerprint == "" || op.fingerprint == fingerprints[0]:
+	}
+	return op.compare(fingerprints[0])
+}
+
+// compare returns the outcome for a key whose marker has the stored fingerprint.
+func (op *operation[Tx]) compare(stored string) (Outcome, error) {
+	switch {
+	case strings.HasPrefix(stored, provisionalPrefix):
+		return Rejected, &RejectError{ErrPartlyApplied.Error(), ErrPartlyApplied}
+	case op.fingerprint == "" || op.fingerprint == stored:
 		return Duplicate, nil
 	}
 	return Conflict, &RejectError{ErrConflict.Error(), ErrConflict}
@@ -114,6 +137,18 @@ func (in *Inbox[Tx]) attempt(ctx context.Context, op *operation[Tx], tx Tx, b bo
 	if err := insert(ctx, op, tx, initial); err != nil {
 		return err
 	}
+	if !op.fromQueue {
+		if err := in.insertCopy(ctx, op, tx, initial, canUpdate || b.joined); err != nil {
+			return err
+		}
+	}
+	if len(op.other) > 0 {
+		if _, err := op.compare(op.other[0]); err != nil {
+			return err
+		}
+		// A duplicate keeps this marker too, because consign's verification looks for it.
+		return in.finishMarker(ctx, op, tx, initial, canUpdate)
+	}
 
 	op.started = true
 	err := catch(func() (err error) {
@@ -126,6 +161,9 @@ func (in *Inbox[Tx]) attempt(ctx context.Context, op *operation[Tx], tx Tx, b bo
 	})
 	if err == nil {
 		err = in.finishMarker(ctx, op, tx, initial, canUpdate)
+	}
+	if err == nil && canUpdate && !op.fromQueue {
+		err = in.finishCopy(ctx, op, tx, initial)
 	}
 	// After a rollback inside the handler, the connection commits each statement by itself. This INSERT then
 	// has the same fate as the handler's later statements, and in any other case it fails or is rolled back.

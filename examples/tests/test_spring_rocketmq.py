@@ -53,13 +53,15 @@ def test_each_order_earns_its_points_once(database: Database, setting: str, tmp_
         shop.run(code_blocks(README, "Pay an order")[0])
         until("the points", lambda: rows(POINTS), [(100,)])
         assert rows("SELECT * FROM purchase_order") == [(1, 7, 100)]
-        assert rows("SELECT event_id FROM consumed_operation") == rows("SELECT event_id FROM outbox_event")
+        marked = rows("SELECT event_id FROM consumed_operation WHERE comparison_version IS NULL")
+        assert marked == rows("SELECT event_id FROM outbox_event")
 
         shop.run(code_blocks(README, "Delay an event")[0])
         until("the delayed points", lambda: rows(POINTS), [(120,)])
         assert rows(
             """SELECT applied_at >= created_at + INTERVAL 5 SECOND
-               FROM outbox_event JOIN consumed_operation USING (event_id) WHERE aggregate_id = '2'"""
+               FROM outbox_event JOIN consumed_operation USING (event_id)
+               WHERE aggregate_id = '2' AND comparison_version IS NULL"""
         ) == [(1,)]
         shop.until_verified(2)
 
@@ -93,7 +95,7 @@ def test_a_table_of_the_service_reveals_a_loss(database: Database, tmp_path: Pat
         # The trigger stands for a listener that writes its own table.
         database.execute(
             """CREATE TRIGGER log_points AFTER INSERT ON consumed_operation FOR EACH ROW
-               INSERT INTO points_log VALUES (REGEXP_SUBSTR(NEW.business_key, '[0-9]+'))"""
+               INSERT IGNORE INTO points_log VALUES (REGEXP_SUBSTR(NEW.business_key, '[0-9]+'))"""
         )
         shop.pay(1, 100)
         shop.until_verified(1)
@@ -116,7 +118,7 @@ def test_ds_on_the_listener_selects_the_database(
         shop.pay(1, 100)
         shop.until_verified(1)
 
-    markers = "SELECT business_key FROM consumed_operation"
+    markers = "SELECT DISTINCT business_key FROM consumed_operation"
     assert (points.rows(POINTS), points.rows(markers)) == ([(100,)], [("order:1:paid",)])
     assert (database.rows(POINTS), database.rows(markers)) == ([], [])
 

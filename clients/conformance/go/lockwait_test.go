@@ -77,14 +77,18 @@ func TestCanceledPushFreesTheConnectionOfAStuckHandler(t *testing.T) {
 // push returns the status of a signed request.
 func push(ctx context.Context, inbox *consign.Inbox[*sql.Tx]) int {
 	key, timestamp := make([]byte, 32), fmt.Sprint(time.Now().Unix())
-	mac := hmac.New(sha256.New, key)
-	mac.Write([]byte("id." + timestamp + ".{}"))
+	sign := func(content string) string {
+		mac := hmac.New(sha256.New, key)
+		mac.Write([]byte(content))
+		return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
+	}
 
 	request := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", strings.NewReader("{}"))
 	request.Header.Set("Consign-Event-Type", "Sold")
 	request.Header.Set("webhook-id", "id")
 	request.Header.Set("webhook-timestamp", timestamp)
-	request.Header.Set("webhook-signature", "v1,"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+	request.Header.Set("webhook-signature", sign("id."+timestamp+".{}"))
+	request.Header.Set("Consign-Signature", sign("consign\nid\n"+timestamp+"\nSold\n"))
 
 	response := httptest.NewRecorder()
 	program.Must(inbox.HTTPHandler("whsec_"+base64.StdEncoding.EncodeToString(key))).ServeHTTP(response, request)

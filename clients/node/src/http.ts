@@ -1,4 +1,6 @@
 // Receives the requests that consign pushes, which are signed as Standard Webhooks specifies.
+//
+// That signature covers only the id, the time and the body. Consign-Signature covers the type and the headers.
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { unescape } from "node:querystring";
@@ -8,6 +10,7 @@ import type { Inbox } from "./inbox.js";
 
 const SECRET_BYTES_MIN = 24;
 const CLOCK_SKEW_SECONDS_MAX = 300;
+const OLD_SENDER = "the request has no Consign-Signature: upgrade consign to the version of this package";
 const PARSED_BODY =
   "the signature covers the raw body, but a parser has consumed it: add this route before the body parser, " +
   "or keep the bytes, as NestJS does with rawBody: true";
@@ -83,20 +86,25 @@ export function endpoint<Tx>(
     // Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
     const id = headers["webhook-id"] ?? "";
     const timestamp = headers["webhook-timestamp"] ?? "";
-    const digest = createHmac("sha256", key).update(`${id}.${timestamp}.`).update(body).digest("base64");
-    const expected = Buffer.from(`v1,${digest}`);
-    const signatures = (headers["webhook-signature"] ?? "").split(" ").map((each) => Buffer.from(each));
-    if (
-      !id ||
-      !signatures.some((each) => each.length === expected.length && timingSafeEqual(each, expected))
-    ) {
+    if (!id || !isSigned(key, headers["webhook-signature"] ?? "", `${id}.${timestamp}.`, body)) {
       return reply(401, "the signature is missing or wrong");
     }
+
+    const headerSignatures = headers["consign-signature"];
+    if (headerSignatures === undefined) {
+      inbox.logRefusal(OLD_SENDER);
+      return reply(401, OLD_SENDER);
+    }
+    const covered = [headers["consign-event-type"] ?? "", headers["consign-headers"] ?? ""];
+    if (!isSigned(key, headerSignatures, ["consign", id, timestamp, ...covered].join("\n"))) {
+      return reply(401, "the signature of the type and the headers is wrong");
+    }
+
     if (!(Math.abs(Date.now() / 1000 - Number(timestamp)) <= CLOCK_SKEW_SECONDS_MAX)) {
       return reply(401, "the timestamp is more than five minutes off");
     }
     const type = unescape(headers["consign-event-type"] ?? "");
-    const message = { id, type, body, headers: { ...eventHeaders(headers), ...headers } };
+    const message = { id, type, body, headers: eventHeaders(headers) };
     return admit(type, async () => {
       const result = await inbox.receive(message, true);
       if (result.action === "ack") return reply(204, "");
@@ -105,6 +113,14 @@ export function endpoint<Tx>(
       return reply(500, result.reason, { "retry-after": String(Math.ceil(result.retryAfterMs / 1000)) });
     });
   };
+}
+
+function isSigned(key: Buffer, signatures: string, ...content: (string | Uint8Array)[]): boolean {
+  const hmac = createHmac("sha256", key);
+  for (const part of content) hmac.update(part);
+  const expected = Buffer.from(`v1,${hmac.digest("base64")}`);
+  const received = signatures.split(" ").map((each) => Buffer.from(each));
+  return received.some((each) => each.length === expected.length && timingSafeEqual(each, expected));
 }
 
 /** Returns the event's own headers, which consign sends as a JSON object. */

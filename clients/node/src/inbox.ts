@@ -9,7 +9,7 @@ import { textHeaders } from "./headers.js";
 import { checkKey, fingerprintOf, Identity, type KeyOptions, parseWithoutRounding } from "./identity.js";
 import { decode, encode } from "./json.js";
 import { MarkerLockedError } from "./lock-wait.js";
-import { type Marker, Markers } from "./markers.js";
+import { type Marker, Markers, PUSHED_SUFFIX } from "./markers.js";
 import { ConflictError, PartlyAppliedError, RejectError, type Result, RetryLaterError } from "./result.js";
 import { type Begin, Scope, type Work } from "./scope.js";
 import type { JoinOptions, Store } from "./store.js";
@@ -18,9 +18,6 @@ import { runWorker } from "./worker.js";
 import { main } from "./worker/main.js";
 import type { WorkerOptions } from "./worker/options.js";
 
-// consign's own marker for a pushed message has the consumer's name. Under that name, the handler would take
-// every request for a duplicate.
-const PUSHED_SUFFIX = ":pushed";
 const NAME_CHARACTERS_MAX = 64 - PUSHED_SUFFIX.length;
 const MESSAGE_ID_BYTES_MAX = 255;
 const QUOTED_CHARACTERS_MAX = 80;
@@ -29,7 +26,7 @@ export interface Message {
   id: string | null | undefined;
   type: string | null | undefined;
   body: Uint8Array;
-  /** Always set by the inbox, with lower-case names. A pushed message has the event's and the request's. */
+  /** Always set by the inbox, with lower-case names. A pushed message has only the event's. */
   headers?: Readonly<Record<string, string>>;
 }
 
@@ -211,6 +208,11 @@ export class Inbox<Tx> {
     return result;
   }
 
+  /** @internal */
+  logRefusal(reason: string): void {
+    this.#warnings.logger.warn(`consumer "${this.name}": refused a push, because ${reason}`);
+  }
+
   async #attemptInHook(message: BrokerMessage, pushed: boolean): Promise<Result> {
     if (!this.#around || this.#skips(message)) return this.#attempt(message, pushed);
     let result: Promise<Result> | undefined;
@@ -279,8 +281,10 @@ export class Inbox<Tx> {
     }
     const message = { ...received, headers: textHeaders(received.headers ?? {}) };
     const work = (tx: Tx) => handler(tx, payload, message);
+    const name = pushed ? this.name + PUSHED_SUFFIX : this.name;
+    const isFromQueue = pushed && message.headers["consign-source"] === "queue";
     return {
-      marker: { name: pushed ? this.name + PUSHED_SUFFIX : this.name, key, id, fingerprint, isPushed: pushed },
+      marker: { name, key, id, fingerprint, isPushed: pushed, isFromQueue },
       begin,
       work: options.optionalTransaction ? work : this.#watch(`the handler of "${type}"`, work),
     };

@@ -2,6 +2,10 @@
 //
 // The marker has a provisional fingerprint until the work has succeeded. If something commits it earlier, as
 // MySQL does before TRUNCATE, every process can see that the work did not finish.
+//
+// A push's marker is under NAME:pushed, because a consumer of a queue has its own marker for the message under
+// NAME. `handle` and `once` use NAME. So that a key is applied once on either path, an attempt also writes a *copy*
+// of its marker under the other name, where every version of the package finds it.
 import { randomBytes, randomUUID } from "node:crypto";
 import { databaseCode } from "./errors.js";
 import { LIMITED_MYSQL_SELECT, limitedPostgresInsert, limitMysqlWait, throwIfLocked } from "./lock-wait.js";
@@ -10,6 +14,7 @@ import { type Begin, Scope, type Work } from "./scope.js";
 import type { Store } from "./store.js";
 import type { Warnings } from "./warnings.js";
 
+export const PUSHED_SUFFIX = ":pushed";
 const PROVISIONAL = "partial:";
 // A missing privilege on PostgreSQL, and for a table or a column on MySQL.
 const ACCESS_DENIED = ["42501", "1142", "1143"];
@@ -19,6 +24,10 @@ const OF_KEY = "consumer_name = ? AND business_key = ?";
 const INSERT = `INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint)
   VALUES (?, ?, ?, ?)`;
 const SELECT = `SELECT fingerprint FROM @consumed_operation WHERE ${OF_KEY}`;
+const INTO_COPY = `INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint, comparison_version)
+  VALUES (?, ?, ?, ?, 0)`;
+// consign's own markers and copies have a version, and prove no effect by themselves.
+const NO_VERSION = " AND comparison_version IS NULL";
 const FINALIZE = `UPDATE @consumed_operation SET fingerprint = ? WHERE ${OF_KEY} AND fingerprint = ?`;
 // The impossible condition keeps MySQL from locking a gap.
 const UPDATE_NOTHING = `${FINALIZE} AND 1 = 0`;
@@ -29,6 +38,8 @@ export interface Marker {
   id: string | null;
   fingerprint: string | null;
   isPushed?: boolean;
+  /** The other name then belongs to consign's consumer, which would take a copy for its own marker. */
+  isFromQueue?: boolean;
 }
 
 /** `unavailable` means that the database cannot store a marker now. */
@@ -61,6 +72,10 @@ export class Markers<Tx> {
     const limitsSession = marker.isPushed && isMysql && !driver.queryOutside;
     if (marker.isPushed && isMysql && !limitsSession) await this.#waitOutside(marker);
 
+    // On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
+    const copy = { ...marker, name: otherName(marker) };
+    let other = marker.isFromQueue ? await begin((tx) => this.#read(tx, copy, NO_VERSION)) : undefined;
+
     // The snapshot of a joined MySQL transaction may be older than the marker.
     const read = (tx: Tx) => this.#read(tx, marker, isJoined && isMysql ? " LOCK IN SHARE MODE" : "");
     let isAborted = false;
@@ -80,16 +95,27 @@ export class Markers<Tx> {
     };
 
     try {
-      const hasRun = await begin(async (tx) => {
+      const hasMarked = await begin(async (tx) => {
         const isNew = await (limitsSession ? limitMysqlWait(driver, tx, () => insertOrRead(tx)) : insertOrRead(tx));
         if (!isNew) return false;
         const scope = Scope.current(driver);
         if (scope) scope.marker = describe(marker);
-        await work(tx);
+
+        if (!marker.isFromQueue && !(await this.#insertCopy(tx, { ...copy, fingerprint: first }))) {
+          const lock = isMysql && (isJoined || canUpdate) ? " LOCK IN SHARE MODE" : "";
+          other = await this.#read(tx, copy, NO_VERSION + lock);
+        }
+        if (other === undefined) await work(tx);
+        else checkDuplicate(marker, other);
+
+        // A duplicate keeps this marker too, because consign's verification looks for it.
         await this.#finalize(tx, marker, first);
+        if (canUpdate && !marker.isFromQueue) {
+          await this.store.query(tx, FINALIZE, [copy.fingerprint, copy.name, copy.key, first]);
+        }
         return true;
       });
-      if (hasRun) return true;
+      if (hasMarked) return other === undefined;
     } catch (error) {
       if (!isAborted) throw error;
       stored = await begin(read).catch(() => undefined);
@@ -97,8 +123,7 @@ export class Markers<Tx> {
     }
 
     if (stored === undefined) throw new Error("the marker was deleted while it was being read");
-    if (stored?.startsWith(PROVISIONAL)) throw new PartlyAppliedError();
-    if (marker.fingerprint !== null && marker.fingerprint !== stored) throw new ConflictError();
+    checkDuplicate(marker, stored);
     return false;
   }
 
@@ -154,6 +179,19 @@ export class Markers<Tx> {
     return true;
   }
 
+  /** Returns false if the name may have had a row. Waits for a transaction that is inserting one. */
+  async #insertCopy(tx: Tx, { name, key, id, fingerprint }: Marker): Promise<boolean> {
+    const { driver } = this.store;
+    const values = [name, key, id, fingerprint];
+    // IGNORE hides only a duplicate, because the table has just accepted these values.
+    const sql =
+      driver.dialect === "mysql" ? `INSERT IGNORE ${INTO_COPY}` : `INSERT ${INTO_COPY} ON CONFLICT DO NOTHING`;
+
+    if (driver.execute) return (await driver.execute(tx, this.store.render(sql), values)) === 1;
+    await this.store.query(tx, sql, values);
+    return false;
+  }
+
   /** Throws unless the transaction still has the marker that it inserted with the fingerprint `first`. */
   async #finalize(tx: Tx, marker: Marker, first: string | null): Promise<void> {
     const { driver } = this.store;
@@ -167,11 +205,21 @@ export class Markers<Tx> {
     if (isProvisional) await this.store.query(tx, FINALIZE, values);
   }
 
-  async #read(tx: Tx, { name, key }: Marker, lock = ""): Promise<string | null | undefined> {
-    return (await this.store.query(tx, SELECT + lock, [name, key]))[0];
+  async #read(tx: Tx, { name, key }: Marker, clauses = ""): Promise<string | null | undefined> {
+    return (await this.store.query(tx, SELECT + clauses, [name, key]))[0];
   }
 }
 
 function describe({ name, key, id }: Marker): string {
   return `key ${JSON.stringify(key)} of consumer "${name}"${id ? ` (message ${JSON.stringify(id)})` : ""}`;
+}
+
+function otherName({ name, isPushed }: Marker): string {
+  return isPushed ? name.slice(0, -PUSHED_SUFFIX.length) : name + PUSHED_SUFFIX;
+}
+
+/** Throws unless the stored fingerprint is that of a finished attempt with the same content. */
+function checkDuplicate(marker: Marker, stored: string | null): void {
+  if (stored?.startsWith(PROVISIONAL)) throw new PartlyAppliedError();
+  if (marker.fingerprint !== null && marker.fingerprint !== stored) throw new ConflictError();
 }

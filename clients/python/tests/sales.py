@@ -41,5 +41,6 @@ class Sale:
     def stored(self) -> tuple[int, int]:
         """Returns the numbers of effects and of markers."""
         effects = rows(f"SELECT 1 FROM effect WHERE order_id = '{self.id}'")
-        markers = rows(f"SELECT 1 FROM {PREFIX}consumed_operation WHERE business_key = '{self.id}'")
+        condition = f"business_key = '{self.id}' AND comparison_version IS NULL"  # without the copies
+        markers = rows(f"SELECT 1 FROM {PREFIX}consumed_operation WHERE {condition}")
         return len(effects), len(markers)

@@ -2,28 +2,22 @@
 
 import base64
 import os
-from datetime import UTC, datetime
 
 import pytest
 from consign_outbox.sqlalchemy import Inbox
 from sqlalchemy import create_engine, text
-from standardwebhooks.webhooks import Webhook
 from werkzeug.test import Client
 
 from sales import IS_MYSQL, PREFIX, SCHEMA, URL, Sale, engine
+from signatures import sign_push
 
 
 @pytest.mark.skipif(IS_MYSQL, reason="concerns PostgreSQL")
 def test_push_that_finds_its_marker_locked_asks_for_a_later_retry() -> None:
-    sale, now, secret = Sale(), datetime.now(UTC), f"whsec_{base64.b64encode(os.urandom(32)).decode()}"
+    sale, secret = Sale(), f"whsec_{base64.b64encode(os.urandom(32)).decode()}"
     inbox = Inbox("billing", create_engine(URL.set(drivername="postgresql+pg8000")), schema=SCHEMA)
     inbox.handler("Sold")(lambda *_: pytest.fail("the handler ran"))
-    headers = {
-        "Consign-Event-Type": "Sold",
-        "webhook-id": sale.id,
-        "webhook-timestamp": str(int(now.timestamp())),
-        "webhook-signature": Webhook(secret).sign(sale.id, now, b"{}"),
-    }
+    headers = sign_push(secret, sale.id, "{}", {"Consign-Event-Type": "Sold"})
 
     with engine.connect() as other:
         table = f"{PREFIX}consumed_operation (consumer_name, business_key)"

@@ -3,14 +3,14 @@
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, nullcontext, suppress
-from datetime import UTC, datetime
 from http.client import HTTPConnection
 from urllib.parse import urlsplit
 
 import pytest
 from consign_outbox import Outcome, Result
 from consign_outbox._worker.server import HEAD_BYTES_MAX, UNVERIFIED_MAX, Server
-from standardwebhooks.webhooks import Webhook
+
+from signatures import sign_push
 
 DEADLINE_SECONDS = 120
 
@@ -30,14 +30,7 @@ def connect(server: Server) -> HTTPConnection:
 
 
 def push(server: Server, connection: HTTPConnection, body: bytes = b"{}") -> int:
-    now = datetime.now(UTC)
-    signature = Webhook(server.secret).sign("1", now, body)
-    headers = {
-        "webhook-id": "1",
-        "webhook-timestamp": str(int(now.timestamp())),
-        "webhook-signature": signature,
-    }
-    connection.request("POST", "/", body, headers)
+    connection.request("POST", "/", body, sign_push(server.secret, "1", body.decode(), {}))
     response = connection.getresponse()
     response.read()
     return response.status

@@ -43,7 +43,6 @@ export function renderConfig(
     section("[[consumer]]", {
       name,
       push_to: pushUrl,
-      success_status: 204,
       concurrency,
       ordered: options.ordered ? true : undefined,
       signing_files: [KEY_FILE],

@@ -9,6 +9,8 @@ import { DEFAULT_CONCURRENCY, DEFAULT_TIMEOUT_MS, type WorkerOptions } from "./o
 
 // consign limits the time of a push. If Node closed an idle connection, consign could be reusing it just then.
 const NO_TIME_LIMITS = { requestTimeout: 0, headersTimeout: 0, keepAliveTimeout: 0 };
+// consign sends up to 64 KiB of an event's headers.
+const HEAD_BYTES_MAX = 96 * 1024;
 
 export class PushServer {
   readonly #server: Server;
@@ -29,7 +31,7 @@ export class PushServer {
         },
       );
     };
-    this.#server = createServer({ ...NO_TIME_LIMITS, noDelay: true }, listener);
+    this.#server = createServer({ ...NO_TIME_LIMITS, maxHeaderSize: HEAD_BYTES_MAX, noDelay: true }, listener);
   }
 
   static async listen<Tx>(inbox: Inbox<Tx>, secret: string, options: WorkerOptions): Promise<PushServer> {

@@ -1,4 +1,7 @@
-"""Receives the requests that consign pushes, which are signed as Standard Webhooks specifies."""
+"""Receives the requests that consign pushes, which are signed as Standard Webhooks specifies.
+
+That signature covers only the id, the time and the body. Consign-Signature covers the type and the headers.
+"""
 
 import base64
 import hashlib
@@ -14,11 +17,13 @@ from urllib.parse import unquote
 from wsgiref.types import StartResponse, WSGIEnvironment
 
 from ._event import PAYLOAD_BYTES_MAX
+from ._log import log
 from ._result import Result, RetryLater
 
 SECRET_BYTES_MIN = 24
 CLOCK_SKEW_SECONDS_MAX = 300
 CONTENT_TYPE = "text/plain; charset=utf-8"
+OLD_SENDER = "the request has no Consign-Signature: upgrade consign to the version of this package"
 
 AsgiMessage = MutableMapping[str, Any]
 Handle = Callable[[str, str, bytes, Mapping[str, str]], Result]
@@ -53,17 +58,28 @@ class Endpoint:
         if len(body) > PAYLOAD_BYTES_MAX:
             return Reply(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, b"the body is larger than 1 MiB")
         message_id, timestamp = headers.get("webhook-id", ""), headers.get("webhook-timestamp", "")
-        digest = hmac.digest(self._key, f"{message_id}.{timestamp}.".encode() + body, hashlib.sha256)
-        expected = b"v1," + base64.b64encode(digest)
-        signatures = headers.get("webhook-signature", "").encode().split()
-        if not message_id or not any(hmac.compare_digest(expected, each) for each in signatures):
+        content = f"{message_id}.{timestamp}.".encode() + body
+        if not message_id or not self._is_signed(content, headers.get("webhook-signature", "")):
             return Reply(HTTPStatus.UNAUTHORIZED, b"the signature is missing or wrong")
+
+        if "consign-signature" not in headers:
+            log.warning("refused a push, because %s", OLD_SENDER)
+            return Reply(HTTPStatus.UNAUTHORIZED, OLD_SENDER.encode())
+        covered = (headers.get(name, "") for name in ("consign-event-type", "consign-headers"))
+        content = "\n".join(["consign", message_id, timestamp, *covered]).encode()
+        if not self._is_signed(content, headers["consign-signature"]):
+            return Reply(HTTPStatus.UNAUTHORIZED, b"the signature of the type and the headers is wrong")
+
         if (
             not re.fullmatch("[0-9]{1,12}", timestamp)
             or abs(time.time() - int(timestamp)) > CLOCK_SKEW_SECONDS_MAX
         ):
             return Reply(HTTPStatus.UNAUTHORIZED, b"the timestamp is more than five minutes off")
         return None
+
+    def _is_signed(self, content: bytes, signatures: str) -> bool:
+        expected = b"v1," + base64.b64encode(hmac.digest(self._key, content, hashlib.sha256))
+        return any(hmac.compare_digest(expected, each) for each in signatures.encode().split())
 
     def respond(
         self,
@@ -78,7 +94,7 @@ class Endpoint:
 def _message(headers: Mapping[str, str], body: bytes) -> tuple[str, str, bytes, Mapping[str, str]]:
     event_type = unquote(headers.get("consign-event-type", ""))
     # Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
-    return headers["webhook-id"], event_type, body, {**_event_headers(headers), **headers}
+    return headers["webhook-id"], event_type, body, _event_headers(headers)
 
 
 def _event_headers(headers: Mapping[str, str]) -> dict[str, str]:

@@ -20,7 +20,7 @@ from ._failures import Failures
 from ._identity import KEY_CHARACTERS_MAX, Identity, fingerprint_of
 from ._lock_wait import LOCKED, MarkerLockedError
 from ._log import Warnings, log
-from ._markers import Isolation, Marker, Markers, partly_applied
+from ._markers import PUSHED_SUFFIX, Isolation, Marker, Markers, partly_applied
 from ._message import Headers, Label, Message, decode_message, handling
 from ._result import Conflict, Outcome, PartlyApplied, Reject, Result, RetryLater
 from ._worker.options import Invocation, WorkerOptions, exiting_on_error, parse_command_line
@@ -28,9 +28,6 @@ from ._worker.probe import finds_probe
 from ._worker.store import find_store
 from ._worker.supervisor import Supervisor
 
-# consign's own marker for a pushed message has the consumer's name. Under that name, the handler would take
-# every request for a duplicate.
-PUSHED_SUFFIX = ":pushed"
 NAME_CHARACTERS_MAX = 64 - len(PUSHED_SUFFIX)
 MESSAGE_ID_BYTES_MAX = 255
 UNREADABLE = "the message cannot be read"
@@ -233,7 +230,9 @@ class BaseInbox(Generic[Transaction]):
                 "or pass optional_fingerprint=True"
             )
         name = self.name + PUSHED_SUFFIX if pushed else self.name
-        return Delivery(message, handler, payload, Marker(name, key, message.id, fingerprint, pushed))
+        is_from_queue = pushed and message.headers.get("consign-source") == "queue"
+        marker = Marker(name, key, message.id, fingerprint, pushed, is_from_queue)
+        return Delivery(message, handler, payload, marker)
 
     def _apply(self, delivery: Delivery, within: Transaction | None = None) -> Outcome:
         has_run = self._markers.apply(delivery.marker, lambda each: self._run_handler(each, delivery), within)

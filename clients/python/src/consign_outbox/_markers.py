@@ -1,4 +1,9 @@
-"""The marker protocol: the marker and the handler's change commit in one transaction."""
+"""The marker protocol: the marker and the handler's change commit in one transaction.
+
+A push's marker is under NAME:pushed, because a consumer of a queue has its own marker for the message under
+NAME. `handle` and `once` use NAME. So that a key is applied once on either path, an attempt also writes a
+*copy* of its marker under the other name, where every version of the package finds it.
+"""
 
 import secrets
 from collections.abc import Callable, Iterator
@@ -15,6 +20,7 @@ from ._result import Conflict, PartlyApplied
 
 # A marker has such a fingerprint until its handler has returned.
 PROVISIONAL = "partial:"
+PUSHED_SUFFIX = ":pushed"
 _TABLE = "consumed_operation"
 _DENIED = ("42501", "1142", "1143")
 _WHERE = "WHERE consumer_name = %(name)s AND business_key = %(key)s"
@@ -29,6 +35,12 @@ class Marker:
     event_id: str | None = None
     fingerprint: str | None = None
     is_pushed: bool = False
+    # The other name then belongs to consign's consumer, which would take a copy for its own marker.
+    is_from_queue: bool = False
+
+    @property
+    def other_name(self) -> str:
+        return self.name.removesuffix(PUSHED_SUFFIX) if self.is_pushed else self.name + PUSHED_SUFFIX
 
 
 class BrokenTransactionError(Exception):
@@ -98,6 +110,12 @@ class Markers(Generic[Transaction]):
     def _apply(
         self, marker: Marker, work: Callable[[Transaction], object], within: Transaction | None
     ) -> bool:
+        other: list[str | None] = []
+        if marker.is_from_queue:
+            # On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
+            with self._begin(within) as transaction:
+                other = self._read_other(transaction, marker, locks=False)
+
         insert_error = None
         try:
             with self._begin(within) as transaction:
@@ -108,9 +126,16 @@ class Markers(Generic[Transaction]):
                 except Exception as error:
                     insert_error = error
                     raise
-                work(transaction)
+
+                if not marker.is_from_queue and not self._insert_copy(transaction, marker, first):
+                    other = self._read_other(transaction, marker, locks=is_provisional or within is not None)
+                if other:
+                    _check_duplicate(marker, other[0])
+                else:
+                    work(transaction)
+                # A duplicate keeps this marker too, because consign's verification looks for it.
                 self._complete(transaction, marker, first)
-            return True
+            return not other
         except Exception as error:
             # If the rollback to the savepoint has failed too, as after a deadlock, `within` is lost.
             if error is not insert_error:
@@ -122,10 +147,7 @@ class Markers(Generic[Transaction]):
                 stored = self._read(transaction, marker, is_joined=within is not None)
             if not stored:
                 raise
-        if is_partial(stored[0]):
-            raise partly_applied()
-        if marker.fingerprint not in (None, stored[0]):
-            raise Conflict("conflict: the business key was already applied with other content")
+        _check_duplicate(marker, stored[0])
         return False
 
     def probe(self, marker: Marker) -> Literal["absent", "partial", "final", "database failing"]:
@@ -189,6 +211,26 @@ class Markers(Generic[Transaction]):
         if count != 1:
             raise RuntimeError("the marker exists but cannot be read: it may have just been deleted")
 
+    def _insert_copy(self, transaction: Transaction, marker: Marker, fingerprint: str | None) -> bool:
+        """Returns false if the other name has a row. Waits for a transaction that is inserting one."""
+        into = (
+            f"INTO {self._table} (consumer_name, business_key, event_id, fingerprint, comparison_version) "
+            "VALUES (%(name)s, %(key)s, %(event_id)s, %(fingerprint)s, 0)"
+        )
+        is_mysql = not is_postgres(self._driver.dialect(transaction))
+        # IGNORE hides only a duplicate, because the table has just accepted these values.
+        sql = f"INSERT IGNORE {into}" if is_mysql else f"INSERT {into} ON CONFLICT DO NOTHING"
+        values = {"name": marker.other_name, "key": marker.key, "event_id": marker.event_id}
+        return self._driver.execute(transaction, sql, values | {"fingerprint": fingerprint}) == 1
+
+    def _read_other(self, transaction: Transaction, marker: Marker, locks: bool) -> list[str | None]:
+        """Skips consign's own markers and copies, which have a version and prove no effect by themselves."""
+        sql = f"SELECT fingerprint FROM {self._table} {_WHERE} AND comparison_version IS NULL"
+        if locks and not is_postgres(self._driver.dialect(transaction)):
+            sql += " LOCK IN SHARE MODE"
+        values = {"name": marker.other_name, "key": marker.key}
+        return [row[0] for row in self._driver.query(transaction, sql, values)]
+
     def _read(self, transaction: Transaction, marker: Marker, is_joined: bool) -> list[str | None]:
         sql = f"SELECT fingerprint FROM {self._table} {_WHERE}"
         if is_joined and not is_postgres(self._driver.dialect(transaction)):
@@ -204,12 +246,22 @@ class Markers(Generic[Transaction]):
                 sql = f"UPDATE {self._table} SET fingerprint = %(final)s {_WHERE} AND fingerprint = %(first)s"
                 values = {"name": marker.name, "key": marker.key, "first": first, "final": marker.fingerprint}
                 count = self._driver.execute(transaction, sql, values)
+                if not marker.is_from_queue:
+                    self._driver.execute(transaction, sql, values | {"name": marker.other_name})
             else:
                 count = len(self._read(transaction, marker, is_joined=False))
         except Exception as error:
             raise BrokenTransactionError from error
         if count != 1:
             raise BrokenTransactionError
+
+
+def _check_duplicate(marker: Marker, stored: str | None) -> None:
+    """Raises unless the stored fingerprint is that of a finished attempt with the same content."""
+    if is_partial(stored):
+        raise partly_applied()
+    if marker.fingerprint not in (None, stored):
+        raise Conflict("conflict: the business key was already applied with other content")
 
 
 def is_partial(fingerprint: str | None) -> bool:

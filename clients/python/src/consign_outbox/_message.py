@@ -20,7 +20,7 @@ class Message:
     """The same for every retry, so it can be the idempotency key of a call to another service."""
     type: str
     headers: Mapping[str, str]
-    """The names are in lower case. A pushed message has those of its event and of its HTTP request."""
+    """The names are in lower case. A pushed message has those of its event, and none of its HTTP request."""
 
 
 _current: ContextVar[Message] = ContextVar("consign_outbox.message")

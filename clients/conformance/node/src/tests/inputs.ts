@@ -173,12 +173,13 @@ export function testInputs<Tx>(fixture: Fixture<Tx>): void {
 
 function sign(body: string): Record<string, string> {
   const [id, timestamp] = [newId(), String(Math.floor(Date.now() / 1000))];
-  const digest = createHmac("sha256", KEY).update(`${id}.${timestamp}.${body}`).digest("base64");
+  const signature = (content: string) => `v1,${createHmac("sha256", KEY).update(content).digest("base64")}`;
   return {
     "Content-Type": "application/json",
     "Consign-Event-Type": "Sold",
     "Webhook-Id": id,
     "Webhook-Timestamp": timestamp,
-    "Webhook-Signature": `v1,${digest}`,
+    "Webhook-Signature": signature(`${id}.${timestamp}.${body}`),
+    "Consign-Signature": signature(`consign\n${id}\n${timestamp}\nSold\n`),
   };
 }

@@ -39,7 +39,6 @@ def write_config(name: str, invocation: Invocation, store: Store, endpoint: str)
         "[[consumer]]": {
             "name": name,
             "push_to": endpoint,
-            "success_status": 204,
             "concurrency": invocation.concurrency,
             "ordered": ordered or None,
             "signing_files": [KEY_FILE],

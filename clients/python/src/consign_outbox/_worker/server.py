@@ -20,7 +20,8 @@ from .._log import log
 from .._result import Outcome, Result
 from .handlers import RunningHandlers, StuckError
 
-HEAD_BYTES_MAX = 32 * 1024
+# consign sends up to 64 KiB of an event's headers.
+HEAD_BYTES_MAX = 96 * 1024
 # Any local user can connect. Beyond consign's own, this many connections may wait without a signed request.
 UNVERIFIED_MAX = 64
 _READ_BYTES = 64 * 1024

@@ -22,9 +22,6 @@ import java.util.concurrent.atomic.AtomicReference;
 
 /** An idempotent consumer: a message's marker commits together with its handler's change. It is thread-safe. */
 public final class Inbox {
-    // consign's own marker for a pushed message has the consumer's name. Under that name, the handler would take
-    // every request for a duplicate.
-    private static final String PUSHED_SUFFIX = ":pushed";
     private static final int MESSAGE_ID_BYTES_MAX = 255;
     private static final System.Logger LOG = System.getLogger(Inbox.class.getName());
 
@@ -84,7 +81,7 @@ public final class Inbox {
     }
 
     public Inbox(String name, Store store, InboxOptions options) {
-        Event.checkLength("the consumer's name", Objects.requireNonNull(name), 64 - PUSHED_SUFFIX.length());
+        Event.checkLength("the consumer's name", Objects.requireNonNull(name), 64 - Markers.PUSHED_SUFFIX.length());
         this.name = name;
         this.store = Objects.requireNonNull(store, "store");
         this.options = Objects.requireNonNull(options, "options");
@@ -344,10 +341,13 @@ public final class Inbox {
                 throw new UnknownTypeException(type);
             }
             var task = prepare(registration, readJson());
-            Claim claim = transactions.run(connection -> markers.apply(connection, marker, isJoined, () -> {
+            JdbcTask<Exception> guarded = connection -> {
                 hasStarted = true;
                 guard(connection, type, task);
-            }));
+            };
+            Claim claim = pushed && "queue".equals(headers.get("consign-source"))
+                ? markers.applyFromQueue(marker, guarded)
+                : transactions.run(each -> markers.apply(each, marker, isJoined, () -> guarded.run(each)));
             return switch (claim) {
                 case APPLIED -> new Result(Outcome.APPLIED, "", null);
                 case DUPLICATE -> new Result(Outcome.DUPLICATE, "", null);
@@ -416,6 +416,8 @@ public final class Inbox {
             }
             if (found == Found.PROVISIONAL) {
                 return refuse(Outcome.REJECTED, new PartlyAppliedException(error));
+            } else if (error instanceof ConflictException conflict && !hasStarted) {
+                return refuse(Outcome.CONFLICT, conflict);
             } else if (error instanceof RejectException rejection) {
                 return refuse(Outcome.REJECTED, rejection);
             } else if (error instanceof RetryLaterException later) {
@@ -440,7 +442,7 @@ public final class Inbox {
         }
 
         private String consumer() {
-            return pushed ? name + PUSHED_SUFFIX : name;
+            return pushed ? name + Markers.PUSHED_SUFFIX : name;
         }
 
         /** A message without a handler has no business key. No business key has a NUL. */

@@ -10,10 +10,15 @@ import java.util.Set;
 /**
  * The marker protocol. A marker has a provisional fingerprint until the work has succeeded, so every process can
  * recognize a marker that a failed attempt committed.
+ *
+ * <p>A push's marker is under NAME:pushed, because a consumer of a queue has its own marker for the message under
+ * NAME. {@code handle} and {@code once} use NAME. So that a key is applied once on either path, an attempt also writes
+ * a <em>copy</em> of its marker under the other name, where every version of the package finds it.
  */
 final class Markers {
     static final String BROKEN_TRANSACTION =
         "the transaction ended inside the handler: do not roll back or hide a database error";
+    static final String PUSHED_SUFFIX = ":pushed";
     private static final String PROVISIONAL = "partial:";
     private static final int RANDOM_BYTES = 28;
     private static final SecureRandom RANDOM = new SecureRandom();
@@ -23,13 +28,23 @@ final class Markers {
         "INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint) VALUES (?, ?, ?, ?)";
     private static final String SELECT =
         "SELECT fingerprint FROM @consumed_operation WHERE consumer_name = ? AND business_key = ?";
+    private static final String INTO_COPY = """
+        INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint, comparison_version)
+        VALUES (?, ?, ?, ?, 0)""";
+    // consign's own markers and copies have a version, and prove no effect by themselves.
+    private static final String SELECT_OTHER = SELECT + " AND comparison_version IS NULL";
     private static final String FINISH = """
         UPDATE @consumed_operation SET fingerprint = ?
         WHERE consumer_name = ? AND business_key = ? AND fingerprint = ?""";
     // The constant condition keeps MySQL from locking a gap.
     private static final String UPDATE_NOTHING = "UPDATE @consumed_operation SET fingerprint = NULL WHERE 1 = 0";
 
-    record Marker(String consumer, String key, String eventId, String fingerprint, boolean isPushed) {}
+    record Marker(String consumer, String key, String eventId, String fingerprint, boolean isPushed) {
+        String otherName() {
+            int length = consumer.length() - PUSHED_SUFFIX.length();
+            return isPushed ? consumer.substring(0, length) : consumer + PUSHED_SUFFIX;
+        }
+    }
 
     enum Claim { APPLIED, DUPLICATE, CONFLICT, PARTLY_APPLIED }
 
@@ -52,6 +67,19 @@ final class Markers {
 
     /** Runs the effect unless the key has a marker. After an exception, the caller must roll back. */
     Claim apply(Connection connection, Marker marker, boolean isJoined, Effect effect) throws Exception {
+        return apply(connection, marker, isJoined, null, effect);
+    }
+
+    /** Applies a push from a consumer of a queue. That consumer would take a copy for its own marker. */
+    Claim applyFromQueue(Marker marker, Inbox.JdbcTask<Exception> task) throws Exception {
+        // On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
+        var other = store.inTransaction(each -> store.query(each, SELECT_OTHER, marker.otherName(), marker.key()));
+        return store.inTransaction(each -> apply(each, marker, false, other, () -> task.run(each)));
+    }
+
+    /** Writes a copy, unless {@code knownOther} has the result of reading the other name. */
+    private Claim apply(Connection connection, Marker marker, boolean isJoined, List<String> knownOther,
+            Effect effect) throws Exception {
         Boolean known = mayUpdate;
         boolean isProvisional = known != null ? known : probeUpdate(connection);
         String first = isProvisional ? PROVISIONAL + randomHex() : marker.fingerprint();
@@ -66,7 +94,18 @@ final class Markers {
             warnings.warn("the database account may not update markers, so the inbox cannot recognize a partly applied "
                 + "message: run GRANT UPDATE ON %s TO the account, and restart", store.qualify("@consumed_operation"));
         }
-        effect.run();
+
+        var other = knownOther != null ? knownOther : insertCopy(connection, marker, first, isJoined || isProvisional);
+        Claim claim = other.isEmpty() ? Claim.APPLIED : compare(marker, other.get(0));
+        // Only an exception removes the new marker. A duplicate keeps it, because consign's verification looks for it.
+        if (claim == Claim.CONFLICT) {
+            throw new ConflictException();
+        } else if (claim == Claim.PARTLY_APPLIED) {
+            throw new PartlyAppliedException(null);
+        } else if (claim == Claim.APPLIED) {
+            effect.run();
+        }
+
         // After an error that the effect hid, COMMIT can report success for a rolled-back transaction.
         boolean isIntact;
         try {
@@ -79,7 +118,10 @@ final class Markers {
         if (!isIntact) {
             throw new IllegalStateException(BROKEN_TRANSACTION);
         }
-        return Claim.APPLIED;
+        if (isProvisional && knownOther == null) {
+            store.update(connection, FINISH, marker.fingerprint(), marker.otherName(), marker.key(), first);
+        }
+        return claim;
     }
 
     Found find(Marker marker) throws Exception {
@@ -136,6 +178,19 @@ final class Markers {
             }
             throw error;
         }
+    }
+
+    /** Returns the fingerprint of the marker under the other name, if any. Waits for a transaction that inserts one. */
+    private List<String> insertCopy(Connection connection, Marker marker, String fingerprint, boolean mayLock)
+            throws SQLException {
+        boolean isMysql = Dialect.of(connection) == Dialect.MYSQL;
+        // IGNORE hides only a duplicate, because the table has just accepted these values.
+        String insert = isMysql ? "INSERT IGNORE " + INTO_COPY : "INSERT " + INTO_COPY + " ON CONFLICT DO NOTHING";
+        if (store.update(connection, insert, marker.otherName(), marker.key(), marker.eventId(), fingerprint) == 1) {
+            return List.of();
+        }
+        String lock = isMysql && mayLock ? " LOCK IN SHARE MODE" : "";
+        return store.query(connection, SELECT_OTHER + lock, marker.otherName(), marker.key());
     }
 
     /** Returns false if the marker exists. */

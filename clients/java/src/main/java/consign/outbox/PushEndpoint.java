@@ -21,6 +21,9 @@ import javax.crypto.spec.SecretKeySpec;
 final class PushEndpoint {
     private static final int SECRET_BYTES_MIN = 24;
     private static final int CLOCK_SKEW_SECONDS_MAX = 300;
+    private static final String OLD_SENDER =
+        "the request has no Consign-Signature: upgrade consign to the version of this package";
+    private static final System.Logger LOG = System.getLogger(Inbox.class.getName());
 
     record Reply(int status, String text, Map<String, String> headers) {
         Reply(int status, String text) {
@@ -52,18 +55,29 @@ final class PushEndpoint {
         // Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
         String id = headers.getOrDefault("webhook-id", "");
         String timestamp = headers.getOrDefault("webhook-timestamp", "");
-        byte[] expected = sign(id + "." + timestamp + ".", body);
-        var signatures = Stream.of(headers.getOrDefault("webhook-signature", "").split(" "));
-        if (id.isEmpty() || signatures.noneMatch(each -> MessageDigest.isEqual(expected, each.getBytes(UTF_8)))) {
+        String prefix = id + "." + timestamp + ".";
+        if (id.isEmpty() || !isSigned(headers.getOrDefault("webhook-signature", ""), prefix, body)) {
             return new Reply(401, "the signature is missing or wrong");
         }
+
+        // That signature covers only the id, the time and the body. This one covers the type and the headers.
+        String signatures = headers.get("Consign-Signature");
+        if (signatures == null) {
+            LOG.log(System.Logger.Level.WARNING, "refused a push, because " + OLD_SENDER);
+            return new Reply(401, OLD_SENDER);
+        }
+        String encodedType = headers.getOrDefault("Consign-Event-Type", "");
+        String json = headers.getOrDefault("Consign-Headers", "");
+        if (!isSigned(signatures, String.join("\n", "consign", id, timestamp, encodedType, json), new byte[0])) {
+            return new Reply(401, "the signature of the type and the headers is wrong");
+        }
+
         if (!timestamp.matches("[0-9]{1,12}")
                 || Math.abs(Instant.now().getEpochSecond() - Long.parseLong(timestamp)) > CLOCK_SKEW_SECONDS_MAX) {
             return new Reply(401, "the timestamp is more than five minutes off");
         }
-        String type = headers.getOrDefault("Consign-Event-Type", "").replaceAll("%(?!\\p{XDigit}{2})", "%25");
-        eventHeaders(headers.getOrDefault("Consign-Headers", "{}")).forEach(headers::putIfAbsent);
-        var result = inbox.receive(inbox.new Delivery(id, URLDecoder.decode(type, UTF_8), body, headers, true));
+        String type = URLDecoder.decode(encodedType.replaceAll("%(?!\\p{XDigit}{2})", "%25"), UTF_8);
+        var result = inbox.receive(inbox.new Delivery(id, type, body, eventHeaders(json), true));
         int status = switch (result.action()) {
             case ACK -> 204;
             case REJECT -> 422;
@@ -88,6 +102,11 @@ final class PushEndpoint {
             });
         }
         return headers;
+    }
+
+    private boolean isSigned(String signatures, String prefix, byte[] body) {
+        byte[] expected = sign(prefix, body);
+        return Stream.of(signatures.split(" ")).anyMatch(each -> MessageDigest.isEqual(expected, each.getBytes(UTF_8)));
     }
 
     private byte[] sign(String prefix, byte[] body) {
