@@ -119,6 +119,13 @@ pub fn own_service(
     DestinationConfig::Http(options.into())
 }
 
+/// Sets the status that acknowledges a push to this destination, unless it has one.
+pub fn default_push_success(destination: &mut DestinationConfig, status: u16) {
+    if let DestinationConfig::Http(options) = destination {
+        options.push_success.get_or_insert(status);
+    }
+}
+
 fn set_concurrency(checker: &mut Checker<'_>, key: &str, requests: Option<u64>, options: &mut Options) {
     if let Some(requests) = requests {
         options.limits.window = checker.within(key, requests, 1..=1000);

@@ -14,7 +14,7 @@ use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, RouteTable};
 use consign_store::introspection::{ColumnKind, TableShape};
 
-use crate::broker::{DestinationConfig, Destinations, http};
+use crate::broker::{Destinations, http};
 use crate::checker::Checker;
 use crate::raw::{Raw, RawConsumer, RawDestination};
 use crate::{Config, ConsumerConfig, OutboxConfig};
@@ -197,8 +197,8 @@ pub fn endpoints(
 /// Makes 204 the only status for success at each destination whose handler keeps records, unless `success_status` is set.
 pub fn require_no_content(consumers: &[RawConsumer], destinations: &mut Destinations) {
     for name in consumers.iter().filter(|consumer| consumer.keeps_records).filter_map(destination_of) {
-        if let Some(DestinationConfig::Http(options)) = destinations.get_mut(&name) {
-            options.push_success.get_or_insert(204);
+        if let Some(destination) = destinations.get_mut(&name) {
+            http::default_push_success(destination, 204);
         }
     }
 }

@@ -290,7 +290,7 @@ async fn read_one(
     let mut found = OutboxesStatus {
         rows: vec![OutboxStatusRow { name: outbox.name.clone(), counts: Some(counts) }],
         order: Vec::new(),
-        stuck: status.stuck.into_iter().map(|stuck| failing_route(&outbox.name, stuck)).collect(),
+        stuck: status.stuck.iter().map(|stuck| failing_route(&outbox.name, stuck)).collect(),
         effects: read_open_calls(config, store, outbox, &mut notes).await?,
         waiting_events: waiting::events(config, store, outbox, explanations, &mut notes).await?,
     };
@@ -436,7 +436,7 @@ fn unclaimable_rows(UntakenRows { rows, example, finding }: UntakenRows) -> Uncl
     UnclaimableRows { reason: finding.code, rows, example, text: finding.text, fix: finding.fix }
 }
 
-fn failing_route(outbox: &str, stuck: Stuck) -> FailingRoute {
+fn failing_route(outbox: &str, stuck: &Stuck) -> FailingRoute {
     // `way` is the route's destination, event type and key, separated by spaces.
     let (destination, type_and_key) = stuck.way.split_once(' ').unwrap_or_default();
     let (event_type, route_key) = type_and_key.rsplit_once(' ').unwrap_or_default();
