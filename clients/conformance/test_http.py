@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from service import Order, Service, encode, new_secret
+from service import TYPE, Order, Service, encode, new_secret
 from signatures import sign_push
 
 pytestmark = pytest.mark.servers
@@ -40,6 +40,26 @@ def test_handler_gets_only_the_events_own_headers(service: Service) -> None:
 
             assert service.push(adapter, order, headers)[0] == 204
             assert service.notes(order) == ["café"], adapter
+
+
+@pytest.mark.parametrize("fingerprint", [None, []])
+def test_key_that_another_outbox_has_applied_is_a_conflict(
+    service: Service, fingerprint: list[str] | None
+) -> None:
+    service.ask("create", name=service.name, schema=service.schema, secret=service.secret)
+    service.register(TYPE, fingerprint=fingerprint)
+
+    def push(order: Order, outbox: str | None) -> int:
+        forwarded = outbox and json.dumps({"consign-outbox": outbox})
+        return service.push(
+            service.variant.adapters[0], order, service.sign(encode(order), forwarded=forwarded)
+        )[0]
+
+    order, earlier = Order(), Order()
+
+    assert [push(order, outbox) for outbox in ("eu", "eu", None, "us")] == [204, 204, 204, 422]
+    assert [push(earlier, outbox) for outbox in (None, "us")] == [204, 204]
+    assert [service.stored(each)[0] for each in (order, earlier)] == [1, 1]
 
 
 def test_damaged_event_headers_count_as_none(service: Service) -> None:

@@ -180,7 +180,7 @@ func (in *Inbox[Tx]) runHook(ctx context.Context, message Metadata, attempt func
 func (in *Inbox[Tx]) deliverAndCount(
 	ctx context.Context, message Message, headers map[string]string, pushed bool,
 ) Result {
-	op := operation[Tx]{consumer: in.name, pushed: pushed}
+	op := operation[Tx]{consumer: in.name, pushed: pushed, outbox: headers["consign-outbox"]}
 	if pushed {
 		op.consumer += pushedSuffix
 		op.fromQueue = headers["consign-source"] == "queue"
@@ -269,6 +269,7 @@ func (in *Inbox[Tx]) prepare(ctx context.Context, op *operation[Tx], message Mes
 	if op.identity, err = handler.key.identify(message); err != nil {
 		return err
 	}
+	op.fingerprint = handler.key.withOutbox(op.fingerprint, op.outbox)
 	if op.lacksNames && !handler.has(OptionalFingerprint) && in.warnings.isFirst("fingerprint", message.Type) {
 		in.warn(ctx, "the payload has none of the fingerprint's names, so a conflict is taken for a duplicate: "+
 			"correct the names, or pass consign.OptionalFingerprint",

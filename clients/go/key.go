@@ -129,6 +129,31 @@ func parse(body []byte) (value any, canonical []byte, err error) {
 	return value, canonical, err
 }
 
+const (
+	contentDigits = 48
+	outboxDigits  = 15
+)
+
+// withOutbox ends the fingerprint with a hash of the outbox's name, if two tenants can have the same key.
+func (k Key) withOutbox(fingerprint, outbox string) string {
+	if outbox == "" || k.Template == "" || strings.Contains(k.Template, "{event_id}") {
+		return fingerprint
+	}
+	return contentPart(fingerprint) + "@" + digest([]byte(outbox))[:outboxDigits]
+}
+
+// isSameOperation compares the content if the message has a fingerprint of it, and the outboxes if both are known.
+func isSameOperation(fingerprint, stored string) bool {
+	content, outbox, _ := strings.Cut(fingerprint, "@")
+	storedContent, storedOutbox, _ := strings.Cut(stored, "@")
+	hasSameContent := content == "" || contentPart(content) == contentPart(storedContent)
+	return hasSameContent && (outbox == "" || storedOutbox == "" || outbox == storedOutbox)
+}
+
+func contentPart(fingerprint string) string {
+	return fingerprint[:min(len(fingerprint), contentDigits)]
+}
+
 func digest(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
 
 func renderKey(template string, value func(name string) any) (string, error) {

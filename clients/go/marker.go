@@ -46,6 +46,7 @@ type operation[Tx any] struct {
 	sessionChanged sync.Mutex // locked while MySQL's session has the lock timeout of a push
 
 	fromQueue bool     // the other name belongs to consign's consumer, which would take a copy for its own marker
+	outbox    string   // the name in the header consign-outbox
 	other     []string // the fingerprint of the marker under the other name, if there is one
 
 	started  bool // run was called
@@ -118,7 +119,7 @@ func (op *operation[Tx]) compare(stored string) (Outcome, error) {
 	switch {
 	case strings.HasPrefix(stored, provisionalPrefix):
 		return Rejected, &RejectError{ErrPartlyApplied.Error(), ErrPartlyApplied}
-	case op.fingerprint == "" || op.fingerprint == stored:
+	case isSameOperation(op.fingerprint, stored):
 		return Duplicate, nil
 	}
 	return Conflict, &RejectError{ErrConflict.Error(), ErrConflict}

@@ -23,6 +23,9 @@ export interface KeyOptions {
   bind?: Readonly<Record<string, string>>;
 }
 
+const CONTENT_DIGITS = 48;
+const OUTBOX_DIGITS = 15;
+
 /** JSON with exact numbers: each string and key starts with `s`, and each number is a string with `n`. */
 type Tagged = string | boolean | null | Tagged[] | { [key: string]: Tagged };
 
@@ -48,6 +51,13 @@ export class Identity {
     this.#parts = key.split(/[{}]/);
     this.#fingerprint = fingerprint;
     this.#pointers = new Map(Object.entries(bind));
+  }
+
+  /** Ends the fingerprint with a hash of the outbox's name, if two tenants can have the same key. */
+  withOutbox(fingerprint: string | null, outbox: string | undefined): string | null {
+    const hasEventId = this.#parts.some((part, index) => index % 2 === 1 && part === "event_id");
+    if (!outbox || hasEventId) return fingerprint;
+    return `${(fingerprint ?? "").slice(0, CONTENT_DIGITS)}@${sha256(outbox).slice(0, OUTBOX_DIGITS)}`;
   }
 
   /** Returns true if messages of two types would get the same key from equal values, under whatever names. */
@@ -120,6 +130,14 @@ export function checkKey(key: string): string {
 /** Returns the fingerprint of valid JSON. */
 export function fingerprintOf(json: string): string {
   return sha256(canonical(parseExactly(json), 0));
+}
+
+/** Compares the content if the message has a fingerprint of it, and the outboxes if both are known. */
+export function isSameOperation(fingerprint: string | null, stored: string | null): boolean {
+  const [content = "", outbox] = (fingerprint ?? "").split("@");
+  const [storedContent = "", storedOutbox] = (stored ?? "").split("@");
+  const hasSameContent = !content || content.slice(0, CONTENT_DIGITS) === storedContent.slice(0, CONTENT_DIGITS);
+  return hasSameContent && (!outbox || !storedOutbox || outbox === storedOutbox);
 }
 
 function sha256(text: string): string {

@@ -283,8 +283,9 @@ export class Inbox<Tx> {
     const work = (tx: Tx) => handler(tx, payload, message);
     const name = pushed ? this.name + PUSHED_SUFFIX : this.name;
     const isFromQueue = pushed && message.headers["consign-source"] === "queue";
+    const stored = identity.withOutbox(fingerprint, message.headers["consign-outbox"]);
     return {
-      marker: { name, key, id, fingerprint, isPushed: pushed, isFromQueue },
+      marker: { name, key, id, fingerprint: stored, isPushed: pushed, isFromQueue },
       begin,
       work: options.optionalTransaction ? work : this.#watch(`the handler of "${type}"`, work),
     };

@@ -8,6 +8,7 @@
 // of its marker under the other name, where every version of the package finds it.
 import { randomBytes, randomUUID } from "node:crypto";
 import { databaseCode } from "./errors.js";
+import { isSameOperation } from "./identity.js";
 import { LIMITED_MYSQL_SELECT, limitedPostgresInsert, limitMysqlWait, throwIfLocked } from "./lock-wait.js";
 import { ConflictError, PartlyAppliedError } from "./result.js";
 import { type Begin, Scope, type Work } from "./scope.js";
@@ -221,5 +222,5 @@ function otherName({ name, isPushed }: Marker): string {
 /** Throws unless the stored fingerprint is that of a finished attempt with the same content. */
 function checkDuplicate(marker: Marker, stored: string | null): void {
   if (stored?.startsWith(PROVISIONAL)) throw new PartlyAppliedError();
-  if (marker.fingerprint !== null && marker.fingerprint !== stored) throw new ConflictError();
+  if (!isSameOperation(marker.fingerprint, stored)) throw new ConflictError();
 }

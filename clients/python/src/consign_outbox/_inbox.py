@@ -231,6 +231,7 @@ class BaseInbox(Generic[Transaction]):
             )
         name = self.name + PUSHED_SUFFIX if pushed else self.name
         is_from_queue = pushed and message.headers.get("consign-source") == "queue"
+        fingerprint = handler.identity.with_outbox(fingerprint, message.headers.get("consign-outbox"))
         marker = Marker(name, key, message.id, fingerprint, pushed, is_from_queue)
         return Delivery(message, handler, payload, marker)
 

@@ -14,6 +14,7 @@ from typing import Generic, Literal, get_args
 from ._driver import Driver, Transaction, is_postgres
 from ._errors import database_code, find_hidden_deadlock
 from ._event import qualify
+from ._identity import is_same_operation
 from ._lock_wait import LIMITED_POSTGRES_INSERT, LOCK_TIMEOUTS, MarkerLockedError, limiting_mysql_wait
 from ._log import Warnings, log
 from ._result import Conflict, PartlyApplied
@@ -260,7 +261,7 @@ def _check_duplicate(marker: Marker, stored: str | None) -> None:
     """Raises unless the stored fingerprint is that of a finished attempt with the same content."""
     if is_partial(stored):
         raise partly_applied()
-    if marker.fingerprint not in (None, stored):
+    if not is_same_operation(marker.fingerprint, stored):
         raise Conflict("conflict: the business key was already applied with other content")
 
 

@@ -359,7 +359,8 @@ public final class Inbox {
         private <T> JdbcTask<Exception> prepare(Registration<T> registration, String json) {
             Object tree = Json.parse(json);
             var identity = registration.key().identify(id, type, tree);
-            marker = new Marker(consumer(), identity.key(), id, identity.fingerprint(), pushed);
+            String fingerprint = registration.key().withOutbox(identity.fingerprint(), headers.get("consign-outbox"));
+            marker = new Marker(consumer(), identity.key(), id, fingerprint, pushed);
             if (registration.key().lacksFingerprint(tree)) {
                 warnings.warn("consumer %s: a payload of %s has none of the fingerprint's names %s, so a conflict "
                     + "would pass as a duplicate: correct the names, or declare this with "

@@ -16,6 +16,9 @@ public final class Key {
     private static final Pattern BRACE = Pattern.compile("[{}]");
     private static final Object ABSENT = new Object();
 
+    private static final int CONTENT_DIGITS = 48;
+    private static final int OUTBOX_DIGITS = 15;
+
     record Identity(String key, String fingerprint) {}
 
     final String template;
@@ -109,6 +112,30 @@ public final class Key {
             content = Json.canonical(fields, -1);
         }
         return new Identity(key, Json.sha256(content));
+    }
+
+    /** Ends a marker's fingerprint with a hash of the outbox's name, if two tenants can have the same key. */
+    String withOutbox(String content, String outbox) {
+        if (outbox == null || outbox.isEmpty() || template.contains("{event_id}")) {
+            return content;
+        }
+        return contentPart(content) + "@" + Json.sha256(outbox).substring(0, OUTBOX_DIGITS);
+    }
+
+    /** Compares the content if the message has a fingerprint of it, and the outboxes if both are known. */
+    static boolean isSameOperation(String own, String stored) {
+        boolean hasSameContent = contentPart(own).isEmpty() || contentPart(own).equals(contentPart(stored));
+        return hasSameContent
+            && (outboxPart(own).isEmpty() || outboxPart(stored).isEmpty() || outboxPart(own).equals(outboxPart(stored)));
+    }
+
+    private static String contentPart(String stored) {
+        String content = stored == null ? "" : stored.split("@", -1)[0];
+        return content.substring(0, Math.min(content.length(), CONTENT_DIGITS));
+    }
+
+    private static String outboxPart(String stored) {
+        return stored == null || !stored.contains("@") ? "" : stored.substring(stored.indexOf('@') + 1);
     }
 
     /** Throws a {@link RejectException} unless the marker table can hold the business key unchanged. */

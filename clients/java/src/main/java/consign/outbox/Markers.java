@@ -225,7 +225,7 @@ final class Markers {
         if (isProvisional(existing)) {
             return Claim.PARTLY_APPLIED;
         }
-        return marker.fingerprint() == null || marker.fingerprint().equals(existing) ? Claim.DUPLICATE : Claim.CONFLICT;
+        return Key.isSameOperation(marker.fingerprint(), existing) ? Claim.DUPLICATE : Claim.CONFLICT;
     }
 
     private static boolean isProvisional(String fingerprint) {
