@@ -101,7 +101,7 @@ async def test_scoped_session_is_joined(caplog: pytest.LogCaptureFixture) -> Non
     await scoped.execute(text("SELECT 1"))
     await inbox.handle(*sale.message)
     event_id = await emit(scoped, "Lost", {}, schema=SCHEMA)
-    assert await inbox.once(later.id, lambda session: bill(session, {"id": later.id}))
+    assert await inbox.once(later.id, lambda session: bill(session, {"id": later.id}), within=scoped)
     await scoped.remove()
 
     assert (sale.stored(), later.stored()) == (ONCE, NOTHING)
