@@ -103,13 +103,18 @@ class Service:
         return "{action} {outcome}".format_map(result)
 
     def sign(
-        self, body: bytes, secret: str = "", age: timedelta = timedelta(), forwarded: str | None = None
+        self,
+        body: bytes,
+        secret: str = "",
+        age: timedelta = timedelta(),
+        forwarded: str | None = None,
+        event_type: str = ENCODED_TYPE,
     ) -> dict[str, str]:
         """Returns the headers of a pushed message. `forwarded` is the JSON of its event's headers."""
         key, sent = str(uuid4()), datetime.now(UTC) - age
         headers = {
             "Content-Type": "application/json",
-            "Consign-Event-Type": ENCODED_TYPE,
+            "Consign-Event-Type": event_type,
             "Idempotency-Key": key,
         }
         if forwarded is not None:

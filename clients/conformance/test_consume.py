@@ -109,7 +109,7 @@ def test_handler_gets_the_id_the_type_and_the_headers(service: Service) -> None:
     for adapter in (None, *service.variant.adapters):
         order = Order()
         order["record"] = f"INSERT INTO note VALUES ('{order['id']}', '{{id}}, {{type}}, {{tenant}}')"
-        headers = service.sign(encode(order)) | {"Tenant": "acme"}
+        headers = service.sign(encode(order), forwarded='{"Tenant":"acme"}')
 
         if adapter:
             service.push(adapter, order, headers)

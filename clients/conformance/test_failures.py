@@ -152,10 +152,7 @@ def test_type_without_a_handler_is_a_failure(service: Service) -> None:
     assert [service.attempt(Order(), "second", "New") for _ in range(3)] == [RETRY] * 3
     assert not service.handle(order, event_type=None).startswith("ack")
     for adapter in service.variant.adapters:
-        assert (
-            service.push(adapter, order, service.sign(encode(order)) | {"Consign-Event-Type": "New"})[0]
-            == 500
-        )
+        assert service.push(adapter, order, service.sign(encode(order), event_type="New"))[0] == 500
 
 
 def test_type_without_a_handler_can_be_skipped(service: Service) -> None:

@@ -19,7 +19,7 @@ def deliver(service: Service, path: str, order: object) -> str:
     """Returns "ack", "retry", or the start of a rejection's reason."""
     if path == "handle":
         result = service.result(order)
-        action, reason = result["action"], result["reason"]
+        action, reason = result["action"], result.get("reason", "")
     else:
         headers = service.sign(encode(order), forwarded=FROM_QUEUE if path == "queue" else None)
         status, reason = service.push(service.variant.adapters[0], order, headers)
@@ -55,7 +55,7 @@ def test_key_is_applied_once_on_any_two_paths(service: Service) -> None:
         assert deliver(service, first, order) == "ack"
         assert deliver(service, second, order | {"amount": 101}) == "conflict"
         assert deliver(service, second, order) == "ack"
-        assert service.ask("once", key=order.key, payload=order, join=True) == {"ran": False}
+        assert service.ask("once", key=order.key, payload=order, join=True, after=[]) == {"ran": False}
         assert service.stored(order)[0] == 1, (first, second)
 
 
