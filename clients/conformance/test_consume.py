@@ -94,7 +94,7 @@ def test_keys_and_fingerprints_are_those_of_consign(service: Service) -> None:
     table = f"{service.prefix}consumed_operation"
     ours = f"consumer_name = '{service.name}' AND event_id = '{VECTORS['event_id']}'"
     for vector in VECTORS["messages"]:
-        options = {name: vector.get(name) for name in ("key", "fingerprint")}
+        options = {name: vector.get(name) for name in ("key", "fingerprint")} | {"shared_key": True}
         assert service.ask("register", type=vector["name"], bind=vector.get("bind", {}), **options) == {}
 
         result = service.handle(vector["payload"].encode(), VECTORS["event_id"], vector["name"])

@@ -16,7 +16,7 @@ OTHER_SUFFIX = {"": ":pushed", ":pushed": ""}
 
 
 def deliver(service: Service, path: str, order: object) -> str:
-    """Returns "ack", "retry", or the start of a rejection's reason."""
+    """Returns "ack", "retry", "conflict", or the start of another rejection's reason."""
     if path == "handle":
         result = service.result(order)
         action, reason = result["action"], result.get("reason", "")
@@ -24,7 +24,9 @@ def deliver(service: Service, path: str, order: object) -> str:
         headers = service.sign(encode(order), forwarded=FROM_QUEUE if path == "queue" else None)
         status, reason = service.push(service.variant.adapters[0], order, headers)
         action = {204: "ack", 422: "reject", 500: "retry"}[status]
-    return str(reason.partition(":")[0] if action == "reject" else action)
+    if action != "reject":
+        return str(action)
+    return "conflict" if "with other content" in reason else str(reason.partition(":")[0])
 
 
 def fingerprint(service: Service) -> str:

@@ -359,7 +359,8 @@ public final class Inbox {
         private <T> JdbcTask<Exception> prepare(Registration<T> registration, String json) {
             Object tree = Json.parse(json);
             var identity = registration.key().identify(id, type, tree);
-            String fingerprint = registration.key().withOutbox(identity.fingerprint(), headers.get("consign-outbox"));
+            String outbox = message().headers().get("consign-outbox");
+            String fingerprint = registration.key().withOutbox(identity.fingerprint(), outbox);
             marker = new Marker(consumer(), identity.key(), id, fingerprint, pushed);
             if (registration.key().lacksFingerprint(tree)) {
                 warnings.warn("consumer %s: a payload of %s has none of the fingerprint's names %s, so a conflict "
