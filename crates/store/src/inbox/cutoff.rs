@@ -103,11 +103,12 @@ pub(super) async fn announce_cutoff(
 
     match unit.await {
         Ok(()) => tokio::time::sleep(PURGE_WAITS).await,
-        Err(StoreError::Schema(reason)) => tracing::warn!(
-            reason,
-            "cannot record the purge's cut-off in consign_progress, so consumers will apply old events again: run `consign \
-             migrate`, or grant SELECT, INSERT and UPDATE on that table"
-        ),
+        Err(StoreError::Schema(reason)) => {
+            return Err(StoreError::Schema(format!(
+                "no marker is purged without a cut-off in consign_progress, because consumers would apply old events again: \
+                 run `consign migrate`, or grant SELECT, INSERT and UPDATE on that table ({reason})"
+            )));
+        }
         Err(error) => return Err(error),
     }
     Ok(())

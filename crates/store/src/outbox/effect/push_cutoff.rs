@@ -129,7 +129,7 @@ impl PushCutoff {
                 // A purge waits longer than this between recording its cut-off and deleting markers.
                 expires: began + TRUSTED_FOR,
             },
-            // The relays of earlier releases needed neither the table nor the privilege.
+            // Only a service that purges markers needs the table and the privilege.
             Err(error @ StoreError::Schema(_)) => {
                 if cached.is_none() && !is_missing(&error) {
                     tracing::warn!(

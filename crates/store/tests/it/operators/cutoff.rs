@@ -17,7 +17,7 @@ use crate::site::{Place, Site};
 on_every_database!(
     a_running_consumer_sees_the_cutoff_of_its_own_markers_which_never_moves_back,
     the_callers_own_loop_rejects_an_old_message_until_it_is_requeued,
-    consumers_and_purges_work_without_the_table_of_cutoffs,
+    without_the_table_of_cutoffs_consumers_work_and_no_marker_is_purged,
 );
 
 async fn add_old_marker(site: &Site, consumer: &str) {
@@ -80,12 +80,15 @@ async fn the_callers_own_loop_rejects_an_old_message_until_it_is_requeued(place:
     assert_eq!(apply(&released).await, Ok(Processed::Applied));
 }
 
-async fn consumers_and_purges_work_without_the_table_of_cutoffs(place: Place) {
+async fn without_the_table_of_cutoffs_consumers_work_and_no_marker_is_purged(place: Place) {
     let site = Site::migrated(place).await;
     site.run("DROP TABLE consign_progress").await;
     add_old_marker(&site, "points").await;
     let inbox = site.inbox().await;
 
-    assert_eq!(inbox.purge_markers(&beyond_a_week(10)).await.unwrap().purged, 1);
+    let error = inbox.purge_markers(&beyond_a_week(10)).await.unwrap_err();
+
+    assert!(error.to_string().contains("run `consign migrate`"), "{error}");
+    assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
     assert_eq!(cutoff(&inbox, "points").await, None);
 }
