@@ -79,7 +79,8 @@ impl Upgrade {
         let upgrade = Self { deployment, events: events(&steps), handler, database, has_queue };
 
         let written_at = tables.lines().find_map(|line| line.strip_prefix("-- Unix time: ")).unwrap();
-        upgrade.move_times(queue.number(&format!("SELECT unixepoch() - {written_at}")).await).await;
+        // That time is rounded down, so one second less keeps the dump's last writes from moving into the future.
+        upgrade.move_times(queue.number(&format!("SELECT unixepoch() - {written_at} - 1")).await).await;
         upgrade.assert_states(&steps).await;
         run_command(&["migrate"], &upgrade.deployment.config).assert_success();
         upgrade
