@@ -167,10 +167,8 @@ async fn the_event_page_reads_an_outbox_that_a_reload_adds() {
     relay.send_sighup();
 
     let is_shown = async || {
-        relay
-            .get("/event/t3-late")
-            .await
-            .is_some_and(|page| page.contains("tenant-3") && page.contains("DEAD"))
+        let page = client.get("/event/t3-late").await.body;
+        page.contains("tenant-3") && page.contains("DEAD")
     };
     deployment.eventually(WAIT_LIMIT, "the page shows the event of the new outbox", is_shown).await;
     relay.drain(WAIT_LIMIT).await;

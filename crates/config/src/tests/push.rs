@@ -16,8 +16,10 @@ fn pushing(keys: &str) -> String {
 fn a_wrong_push_is_rejected_at_its_key_without_its_url() {
     for (keys, expected) in [
         ("push_to = 'localhost:8080/?token=s3cr3t'", "push_to: must start with https:// or http://"),
-        ("push_to = 'http://app:s3cr3t@localhost/'", "push_to: contains a user name"),
-        ("push_to = 'http://app:s3cr3t@localhost/'", "of an HTTP destination, which `push_to` can name"),
+        (
+            "push_to = 'http://app:s3cr3t@localhost/'",
+            "push_to: contains a user name: put credentials into `auth` or `auth_file` of an HTTP destination",
+        ),
         ("push_to = '${UNSET}'", "push_to: "),
         ("push_to = 'http://a/?s3cr3t'\nsigning_files = ['absent.key']", "signing_files[0]: "),
         (

@@ -180,10 +180,12 @@ async fn an_event_whose_headers_do_not_fit_into_a_push_becomes_dead() {
 
     let _program = Child::start("run", &deployment.config, &[]);
 
-    let dead =
-        "SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND last_error LIKE '%limit of a push%'";
-    deployment.until(WAIT_LIMIT, dead, 1).await;
-    assert!(handler.exchanges().is_empty());
+    let failed = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%limit of a push%'";
+    deployment.until(WAIT_LIMIT, failed, 1).await;
+    // Only another event's success shows that this one is at fault.
+    deployment.insert_event("e-2", "Billed", "{}").await;
+    deployment.until(WAIT_LIMIT, &format!("{failed} AND status = 'DEAD'"), 1).await;
+    assert_eq!(handler.exchanges().len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -229,7 +231,10 @@ async fn status_prints_no_response_body() {
 
     for command in [&["status"][..], &["status", "--json"], &["status", "--details"]] {
         let output = run_command(command, &deployment.config);
-        assert!(output.mentions("status 422") && !output.mentions("hunter"), "{command:?}");
+        assert!(
+            output.mentions("the handler failed with status") && !output.mentions("hunter"),
+            "{command:?}"
+        );
     }
     assert!(run_command(&["trace", "e-1"], &deployment.config).mentions("hunter"));
 }

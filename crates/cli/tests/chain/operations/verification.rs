@@ -267,6 +267,7 @@ async fn duplicates_dead_letters_and_a_changed_key_are_not_losses(deployment: De
 
     drain(run).await;
     deployment.replace_in_config(":paid\"", ":settled\"");
+    run_command(&["confirm", "--consumer", "points-award"], &deployment.config).assert_success();
     let run = Child::start("run", &deployment.config, &[]);
     after_rounds(&deployment, ROUNDS_FOR_A_VERDICT).await;
     until_idle(&deployment).await;
