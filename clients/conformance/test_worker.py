@@ -378,7 +378,7 @@ def test_missing_binary_is_one_clear_error(empty_site: Site) -> None:
     assert "consign-outbox-cli" in error and "PATH" in error
 
 
-@pytest.mark.parametrize("script", ["""echo '{"data_format": 8, "version": "0.1.0"}'""", "exit 2"])
+@pytest.mark.parametrize("script", ["""echo '{"data_format": 9, "version": "0.1.0"}'""", "exit 2"])
 def test_old_binary_is_one_clear_error(empty_site: Site, script: str) -> None:
     empty_site.binary.unlink()
     empty_site.binary.write_text(f"#!/bin/sh\n{script}\n")

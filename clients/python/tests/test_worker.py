@@ -22,7 +22,7 @@ from sales import IS_MYSQL, NOTHING, SCHEMA, URL, Sale
 STUB = f"""#!{sys.executable} -S
 import json, os, sys
 if sys.argv[1] == "version":
-    sys.exit(print('{{"data_format": 9}}'))
+    sys.exit(print('{{"version": "0.2.0"}}'))
 record = [os.environ["DATABASE_URL"], open(os.environ["CONSIGN_CONFIG"]).read()]
 with open(__file__ + ".json", "w") as file:
     json.dump(record, file)

@@ -8,8 +8,8 @@ import { WorkerError } from "./error.js";
 
 const COMMAND_PACKAGE = "consign-outbox-cli";
 const PROGRAM = process.platform === "win32" ? "consign.exe" : "consign";
-/** The first data format whose binary has `run --worker`. */
-const DATA_FORMAT_MIN = 9;
+/** The first release with `run --probe`. */
+const VERSION_MIN = { major: 0, minor: 2 };
 const VERSION_TIMEOUT_MS = 60_000;
 
 export async function findBinary(given: string | undefined): Promise<string> {
@@ -20,7 +20,8 @@ export async function findBinary(given: string | undefined): Promise<string> {
         "or put consign on the PATH",
     );
   }
-  if (!((await readDataFormat(binary)) >= DATA_FORMAT_MIN)) {
+  const [major = NaN, minor = NaN] = await readVersion(binary);
+  if (!(major > VERSION_MIN.major || (major === VERSION_MIN.major && minor >= VERSION_MIN.minor))) {
     throw new WorkerError(
       `the consign binary ${binary} is too old for the worker, or is another program: install the release of ` +
         "consign that this package belongs to",
@@ -61,17 +62,17 @@ function isExecutable(file: string): boolean {
   return isFile ?? false;
 }
 
-async function readDataFormat(binary: string): Promise<number> {
+async function readVersion(binary: string): Promise<number[]> {
   try {
     const { stdout } = await promisify(execFile)(binary, ["version", "--json"], {
       timeout: VERSION_TIMEOUT_MS,
     });
-    return Number((JSON.parse(stdout) as { data_format?: unknown }).data_format);
+    return (JSON.parse(stdout) as { version: string }).version.split(".").map(Number);
   } catch (error) {
     // An exit code is a number. A name such as EACCES means that the program did not start.
     const { code } = error as { code?: unknown };
     if (typeof code === "string") throw new WorkerError(`cannot run the consign binary ${binary}: ${code}`);
-    return NaN;
+    return [];
   }
 }
 

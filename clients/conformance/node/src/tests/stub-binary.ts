@@ -17,7 +17,7 @@ export async function givenToConsign<Tx>(
 ): Promise<{ url: string; config: string }> {
   const folder = mkdtempSync(join(tmpdir(), "consign-stub-"));
   const record = join(folder, "record");
-  const version = `if [ "$1" = version ]; then echo '{"data_format": 9}'; exit; fi`;
+  const version = `if [ "$1" = version ]; then echo '{"version": "0.2.0"}'; exit; fi`;
   install(
     folder,
     `${version}\n{ printf '%s\\0' "$DATABASE_URL"; /bin/cat "$CONSIGN_CONFIG"; } > '${record}'`,

@@ -16,7 +16,8 @@ from .config import KEY_FILE, URL_VARIABLE
 from .options import WorkerError
 
 COMMAND_PACKAGE = "consign-outbox-cli"
-DATA_FORMAT_MIN = 9
+# The first release with `run --probe`.
+VERSION_MIN = (0, 2)
 
 
 @dataclass(frozen=True)
@@ -77,7 +78,8 @@ def find_binary(given: str | os.PathLike[str] | None) -> str:
     except OSError as error:
         raise WorkerError(f"cannot run the consign binary {binary}: {error.strerror}") from error
     with suppress(ValueError, LookupError, TypeError):
-        if json.loads(answer.stdout)["data_format"] >= DATA_FORMAT_MIN:
+        major, minor, _ = str(json.loads(answer.stdout)["version"]).split(".", 2)
+        if (int(major), int(minor)) >= VERSION_MIN:
             return binary
     raise WorkerError(
         f"the consign binary {binary} is too old for the worker, or is another program: "
