@@ -126,7 +126,8 @@ public final class Key {
     static boolean isSameOperation(String own, String stored) {
         boolean hasSameContent = contentPart(own).isEmpty() || contentPart(own).equals(contentPart(stored));
         return hasSameContent
-            && (outboxPart(own).isEmpty() || outboxPart(stored).isEmpty() || outboxPart(own).equals(outboxPart(stored)));
+            && (outboxPart(own).isEmpty() || outboxPart(stored).isEmpty()
+                || outboxPart(own).equals(outboxPart(stored)));
     }
 
     private static String contentPart(String stored) {
