@@ -293,7 +293,7 @@ fn a_step_that_is_applied_wakes_the_steps_that_wait_for_it() {
     let consumer = Consumer::new(Memory::default());
 
     consumer.deliver(step("first", 1), Award(Ok(())));
-    let stale = consumer.deliver(step("again", 1), Award(Ok(())));
+    let stale = consumer.deliver(step("earlier", 0), Award(Ok(())));
 
     assert_eq!(stale.totals.stale, 1);
     let log = consumer.log();
