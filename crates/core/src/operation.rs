@@ -86,7 +86,7 @@ pub struct StoredMarker {
     pub columns: BTreeMap<String, Option<String>>,
     /// The fingerprint column.
     pub fingerprint: Option<String>,
-    /// The comparison version that wrote the marker; `None` means 1.
+    /// The comparison version that wrote the marker. `None` means 1, and so does the 0 of a client package's copy.
     pub comparison_version: Option<u32>,
 }
 
@@ -117,7 +117,7 @@ impl Default for Operation {
 impl Operation {
     /// Returns true if the marker records this operation, under the comparison version that wrote it.
     pub fn same_as(&self, stored: &StoredMarker) -> Result<bool, UnknownComparison> {
-        let version = stored.comparison_version.unwrap_or(1);
+        let version = stored.comparison_version.unwrap_or(1).max(1);
         let current = (version == self.comparison_version).then_some(&self.comparison);
         let earlier = self.earlier.iter().filter(|earlier| earlier.version == version);
         let mut candidates = current.into_iter().chain(earlier.map(|earlier| &earlier.comparison));
@@ -430,6 +430,8 @@ mod tests {
 
         assert_eq!(operation.marker_columns(), ["amount", "currency"]);
         assert_eq!(operation.same_as(&marker), Ok(true), "a marker without a version counts as version 1");
+        marker.comparison_version = Some(0);
+        assert_eq!(operation.same_as(&marker), Ok(true), "a package's copy counts like its original");
         marker.comparison_version = Some(2);
         assert_eq!(operation.same_as(&marker), Ok(false), "version 2 would have stored the currency");
         marker.comparison_version = Some(3);
