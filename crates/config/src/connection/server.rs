@@ -6,6 +6,7 @@
 use consign_core::declared::nearest_name;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
+use consign_store::mysql::tls_parameters::{explain_unsupported, is_tls_name};
 use consign_store::postgres;
 
 use super::database::Database;
@@ -168,7 +169,11 @@ fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax
     // A query that contains `@` may be the rest of a password.
     let may_print_query = !url.query.iter().any(|(name, value)| name.contains('@') || value.contains('@'));
     for (name, value) in &url.query {
-        if !syntax.keys.contains(&name.as_str()) {
+        let is_known = syntax.keys.contains(&name.as_str());
+        // Ignoring such a parameter could weaken encryption. `translate_tls` has judged those of a MySQL URL.
+        if !is_known && url.is_postgres() && may_print_query && is_tls_name(name) {
+            checker.reject(key, format!("the URL {}", explain_unsupported(name)));
+        } else if !is_known {
             let (text, fix) = if may_print_query {
                 (
                     format!("the URL's query parameter {name:?} is unknown and has no effect"),

@@ -47,6 +47,7 @@ fn unsupported_settings_are_rejected_without_showing_the_password() {
         ("postgres://a:s3cr3t@db/x?host=one,two", "", "with one host"),
         ("postgres://a:s3cr3t@db/x?channel_binding=require&sslmode=disable", "", "needs TLS"),
         ("postgres://a:s3cr3t@db/x?gssencmode=require", "", "not supported"),
+        ("postgres://a:s3cr3t@db/x?sslMode=verify-full", "", "replace it with sslmode"),
         ("postgres://db/x?sslmode=s3cr3t", "", "set sslmode to disable"),
         ("postgres://db/x", "[[outbox]]\nurl = 'mysql://db/x'", "the same database engine"),
         ("postgres://db/x", "pooled = true\n[relay]\nlisten_channel = 'c'", "does not work through a pooler"),
