@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from service import TYPE, Order, Service, encode, new_secret
+from service import ENCODED_TYPE, TYPE, Order, Service, encode, new_secret
 from signatures import sign_push
 
 pytestmark = pytest.mark.servers
@@ -60,6 +60,21 @@ def test_key_that_another_outbox_has_applied_is_a_conflict(
     assert [push(order, outbox) for outbox in ("eu", "eu", None, "us")] == [204, 204, 204, 422]
     assert [push(earlier, outbox) for outbox in (None, "us")] == [204, 204]
     assert [service.stored(each)[0] for each in (order, earlier)] == [1, 1]
+
+
+def test_event_id_that_another_outbox_has_used_is_a_conflict(service: Service) -> None:
+    service.ask("create", name=service.name, schema=service.schema, secret=service.secret)
+    service.register(TYPE, key="{event_id}")
+    order = Order()
+    for outbox, status in (("eu", 204), ("eu", 204), ("us", 422)):
+        forwarded = {
+            "Consign-Event-Type": ENCODED_TYPE,
+            "Consign-Headers": json.dumps({"consign-outbox": outbox}),
+        }
+        headers = sign_push(service.secret, order.key, encode(order).decode(), forwarded, datetime.now(UTC))
+        headers["Content-Type"] = "application/json"
+
+        assert service.push(service.variant.adapters[0], order, headers)[0] == status
 
 
 def test_damaged_event_headers_count_as_none(service: Service) -> None:

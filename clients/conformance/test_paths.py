@@ -1,11 +1,12 @@
 """An inbox applies a key once, whether it arrives in a push, through `handle` or through `once`."""
 
+import json
 from concurrent.futures import ThreadPoolExecutor
 from itertools import permutations
 
 import pytest
 
-from service import NOTHING, ONCE, Order, Service, encode
+from service import NOTHING, ONCE, TYPE, Order, Service, encode
 
 pytestmark = pytest.mark.servers
 
@@ -59,6 +60,33 @@ def test_key_is_applied_once_on_any_two_paths(service: Service) -> None:
         assert deliver(service, second, order) == "ack"
         assert service.ask("once", key=order.key, payload=order, join=True, after=[]) == {"ran": False}
         assert service.stored(order)[0] == 1, (first, second)
+
+
+def test_key_that_once_has_applied_without_values_is_a_duplicate(service: Service) -> None:
+    for path in PATHS:
+        order = Order()
+        assert service.ask("once", key=order.key, payload=order, join=False, after=[]) == {"ran": True}
+
+        assert (deliver(service, path, order), service.stored(order)[0]) == ("ack", 1)
+
+
+def test_event_id_is_one_key_on_both_paths_although_the_push_has_another_id(service: Service) -> None:
+    service.ask("create", name=service.name, schema=service.schema, secret=service.secret)
+    service.register(TYPE, key="{event_id}")
+
+    def push(order: Order) -> None:
+        headers = service.sign(encode(order), forwarded=json.dumps({"consign-event-id": order.key}))
+        assert service.push(service.variant.adapters[0], order, headers)[0] == 204
+
+    def handle(order: Order) -> None:
+        assert service.handle(order, order.key).startswith("ack")
+
+    for first, second in permutations((push, handle)):
+        order = Order()
+        first(order)
+        second(order)
+
+        assert service.stored(order)[0] == 1, first.__name__
 
 
 def test_marker_of_an_earlier_package_counts_on_the_other_path(service: Service) -> None:

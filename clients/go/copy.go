@@ -7,6 +7,7 @@ package consign
 import (
 	"context"
 	"strings"
+	"unicode/utf8"
 )
 
 const (
@@ -25,6 +26,15 @@ func (op *operation[Tx]) otherName() string {
 	return op.consumer + pushedSuffix
 }
 
+// otherKey returns the key as the other path computes it, which would reject one that is too long.
+func (op *operation[Tx]) otherKey() string {
+	key := strings.ReplaceAll(op.key, op.messageID, op.ownID)
+	if op.messageID == "" || op.ownID == "" || utf8.RuneCountInString(key) > maxKeyCharacters {
+		return op.key
+	}
+	return key
+}
+
 // insertCopy waits for a transaction that is inserting under the other name. If that name has a marker, it sets
 // op.other.
 func (in *Inbox[Tx]) insertCopy(ctx context.Context, op *operation[Tx], tx Tx, fingerprint string, lock bool) error {
@@ -34,7 +44,7 @@ func (in *Inbox[Tx]) insertCopy(ctx context.Context, op *operation[Tx], tx Tx, f
 		insert = "INSERT " + intoCopy + " ON CONFLICT DO NOTHING"
 	}
 	insert = in.store.render(insert)
-	args := []any{op.otherName(), op.key, nullIfEmpty(op.messageID), nullIfEmpty(fingerprint)}
+	args := []any{op.otherName(), op.otherKey(), nullIfEmpty(op.messageID), nullIfEmpty(fingerprint)}
 
 	var rows int64
 	var err error
@@ -54,11 +64,11 @@ func (in *Inbox[Tx]) readOther(ctx context.Context, op *operation[Tx], tx Tx, lo
 	if lock && in.store.dialect == MySQL {
 		query += " LOCK IN SHARE MODE"
 	}
-	op.other, err = in.store.driver.Strings(ctx, tx, in.store.render(query), op.otherName(), op.key)
+	op.other, err = in.store.driver.Strings(ctx, tx, in.store.render(query), op.otherName(), op.otherKey())
 	return err
 }
 
 func (in *Inbox[Tx]) finishCopy(ctx context.Context, op *operation[Tx], tx Tx, initial string) error {
-	args := []any{nullIfEmpty(op.fingerprint), op.otherName(), op.key, initial}
+	args := []any{nullIfEmpty(op.fingerprint), op.otherName(), op.otherKey(), initial}
 	return in.store.driver.Exec(ctx, tx, in.store.render(updateMarker), args...)
 }

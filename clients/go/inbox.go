@@ -184,6 +184,7 @@ func (in *Inbox[Tx]) deliverAndCount(
 	if pushed {
 		op.consumer += pushedSuffix
 		op.fromQueue = headers["consign-source"] == "queue"
+		op.ownID = headers["consign-event-id"]
 	}
 	expired := ctx.Err() != nil
 	b := in.store.transactions(in.txOptions)
@@ -269,7 +270,7 @@ func (in *Inbox[Tx]) prepare(ctx context.Context, op *operation[Tx], message Mes
 	if op.identity, err = handler.key.identify(message); err != nil {
 		return err
 	}
-	op.fingerprint = handler.key.withOutbox(op.fingerprint, op.outbox)
+	op.fingerprint = withOutbox(op.fingerprint, op.outbox)
 	if op.lacksNames && !handler.has(OptionalFingerprint) && in.warnings.isFirst("fingerprint", message.Type) {
 		in.warn(ctx, "the payload has none of the fingerprint's names, so a conflict is taken for a duplicate: "+
 			"correct the names, or pass consign.OptionalFingerprint",

@@ -134,19 +134,19 @@ const (
 	outboxDigits  = 15
 )
 
-// withOutbox ends the fingerprint with a hash of the outbox's name, if two tenants can have the same key.
-func (k Key) withOutbox(fingerprint, outbox string) string {
-	if outbox == "" || k.Template == "" || strings.Contains(k.Template, "{event_id}") {
+// withOutbox ends the fingerprint with a hash of the outbox's name, because two tenants can have the same key.
+func withOutbox(fingerprint, outbox string) string {
+	if outbox == "" {
 		return fingerprint
 	}
 	return contentPart(fingerprint) + "@" + digest([]byte(outbox))[:outboxDigits]
 }
 
-// isSameOperation compares the content if the message has a fingerprint of it, and the outboxes if both are known.
+// isSameOperation compares the content if both have a fingerprint of it, and the outboxes if both are known.
 func isSameOperation(fingerprint, stored string) bool {
 	content, outbox, _ := strings.Cut(fingerprint, "@")
 	storedContent, storedOutbox, _ := strings.Cut(stored, "@")
-	hasSameContent := content == "" || contentPart(content) == contentPart(storedContent)
+	hasSameContent := content == "" || storedContent == "" || contentPart(content) == contentPart(storedContent)
 	return hasSameContent && (outbox == "" || storedOutbox == "" || outbox == storedOutbox)
 }
 

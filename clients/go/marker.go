@@ -46,6 +46,7 @@ type operation[Tx any] struct {
 	sessionChanged sync.Mutex // locked while MySQL's session has the lock timeout of a push
 
 	fromQueue bool     // the other name belongs to consign's consumer, which would take a copy for its own marker
+	ownID     string   // the event's own id, from which the id of a direct push can differ
 	outbox    string   // the name in the header consign-outbox
 	other     []string // the fingerprint of the marker under the other name, if there is one
 

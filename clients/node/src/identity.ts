@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { RejectError } from "./result.js";
 
-const KEY_CHARACTERS_MAX = 128;
+export const KEY_CHARACTERS_MAX = 128;
 const DEPTH_MAX = 128;
 const DIGITS_MAX = 1000;
 
@@ -51,13 +51,6 @@ export class Identity {
     this.#parts = key.split(/[{}]/);
     this.#fingerprint = fingerprint;
     this.#pointers = new Map(Object.entries(bind));
-  }
-
-  /** Ends the fingerprint with a hash of the outbox's name, if two tenants can have the same key. */
-  withOutbox(fingerprint: string | null, outbox: string | undefined): string | null {
-    const hasEventId = this.#parts.some((part, index) => index % 2 === 1 && part === "event_id");
-    if (!outbox || hasEventId) return fingerprint;
-    return `${(fingerprint ?? "").slice(0, CONTENT_DIGITS)}@${sha256(outbox).slice(0, OUTBOX_DIGITS)}`;
   }
 
   /** Returns true if messages of two types would get the same key from equal values, under whatever names. */
@@ -132,11 +125,18 @@ export function fingerprintOf(json: string): string {
   return sha256(canonical(parseExactly(json), 0));
 }
 
-/** Compares the content if the message has a fingerprint of it, and the outboxes if both are known. */
+/** Ends the fingerprint with a hash of the outbox's name, because two tenants can have the same key. */
+export function withOutbox(fingerprint: string | null, outbox: string | undefined): string | null {
+  if (!outbox) return fingerprint;
+  return `${(fingerprint ?? "").slice(0, CONTENT_DIGITS)}@${sha256(outbox).slice(0, OUTBOX_DIGITS)}`;
+}
+
+/** Compares the content if both have a fingerprint of it, and the outboxes if both are known. */
 export function isSameOperation(fingerprint: string | null, stored: string | null): boolean {
   const [content = "", outbox] = (fingerprint ?? "").split("@");
   const [storedContent = "", storedOutbox] = (stored ?? "").split("@");
-  const hasSameContent = !content || content.slice(0, CONTENT_DIGITS) === storedContent.slice(0, CONTENT_DIGITS);
+  const hasSameContent =
+    !content || !storedContent || content.slice(0, CONTENT_DIGITS) === storedContent.slice(0, CONTENT_DIGITS);
   return hasSameContent && (!outbox || !storedOutbox || outbox === storedOutbox);
 }
 

@@ -6,7 +6,7 @@ import { errorKind } from "./errors.js";
 import { PAYLOAD_BYTES_MAX } from "./event.js";
 import { Failures, type RetryOptions } from "./failures.js";
 import { textHeaders } from "./headers.js";
-import { checkKey, fingerprintOf, Identity, type KeyOptions, parseWithoutRounding } from "./identity.js";
+import { checkKey, fingerprintOf, Identity, type KeyOptions, parseWithoutRounding, withOutbox } from "./identity.js";
 import { decode, encode } from "./json.js";
 import { MarkerLockedError } from "./lock-wait.js";
 import { type Marker, Markers, PUSHED_SUFFIX } from "./markers.js";
@@ -283,9 +283,10 @@ export class Inbox<Tx> {
     const work = (tx: Tx) => handler(tx, payload, message);
     const name = pushed ? this.name + PUSHED_SUFFIX : this.name;
     const isFromQueue = pushed && message.headers["consign-source"] === "queue";
-    const stored = identity.withOutbox(fingerprint, message.headers["consign-outbox"]);
+    const stored = withOutbox(fingerprint, message.headers["consign-outbox"]);
+    const ownId = pushed ? message.headers["consign-event-id"] : undefined;
     return {
-      marker: { name, key, id, fingerprint: stored, isPushed: pushed, isFromQueue },
+      marker: { name, key, id, fingerprint: stored, isPushed: pushed, isFromQueue, ownId },
       begin,
       work: options.optionalTransaction ? work : this.#watch(`the handler of "${type}"`, work),
     };

@@ -8,7 +8,7 @@
 // of its marker under the other name, where every version of the package finds it.
 import { randomBytes, randomUUID } from "node:crypto";
 import { databaseCode } from "./errors.js";
-import { isSameOperation } from "./identity.js";
+import { isSameOperation, KEY_CHARACTERS_MAX } from "./identity.js";
 import { LIMITED_MYSQL_SELECT, limitedPostgresInsert, limitMysqlWait, throwIfLocked } from "./lock-wait.js";
 import { ConflictError, PartlyAppliedError } from "./result.js";
 import { type Begin, Scope, type Work } from "./scope.js";
@@ -41,6 +41,8 @@ export interface Marker {
   isPushed?: boolean;
   /** The other name then belongs to consign's consumer, which would take a copy for its own marker. */
   isFromQueue?: boolean;
+  /** The event's own id, from which the id of a direct push can differ. */
+  ownId?: string | undefined;
 }
 
 /** `unavailable` means that the database cannot store a marker now. */
@@ -74,7 +76,7 @@ export class Markers<Tx> {
     if (marker.isPushed && isMysql && !limitsSession) await this.#waitOutside(marker);
 
     // On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
-    const copy = { ...marker, name: otherName(marker) };
+    const copy = { ...marker, name: otherName(marker), key: otherKey(marker) };
     let other = marker.isFromQueue ? await begin((tx) => this.#read(tx, copy, NO_VERSION)) : undefined;
 
     // The snapshot of a joined MySQL transaction may be older than the marker.
@@ -213,6 +215,12 @@ export class Markers<Tx> {
 
 function describe({ name, key, id }: Marker): string {
   return `key ${JSON.stringify(key)} of consumer "${name}"${id ? ` (message ${JSON.stringify(id)})` : ""}`;
+}
+
+/** Returns the key as the other path computes it, which would reject one that is too long. */
+function otherKey({ key, id, ownId }: Marker): string {
+  const other = id && ownId ? key.split(id).join(ownId) : key;
+  return [...other].length <= KEY_CHARACTERS_MAX ? other : key;
 }
 
 function otherName({ name, isPushed }: Marker): string {

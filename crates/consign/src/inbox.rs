@@ -371,8 +371,7 @@ where
             key,
             event_id: event_id
                 .map_err(|invalid| format!("the message id is not a valid event id: {invalid}"))?,
-            // A content fingerprint belongs to a key with the message's id, which no other tenant's event has.
-            outbox: message.last_header(OUTBOX_HEADER).filter(|_| !comparison.is_content()).map(Into::into),
+            outbox: message.last_header(OUTBOX_HEADER).map(Into::into),
             comparison,
             earlier,
             guard: catch_panic("guard", || keyed.guard.as_ref().map(|guard| guard(&received)))?,

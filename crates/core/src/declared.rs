@@ -391,12 +391,12 @@ impl DeclaredConsumer {
         ))
     }
 
-    /// Returns whether different events of two outboxes can get the same key, and also compare as equal.
+    /// Returns whether different events of two outboxes can get the same key.
     fn shares_keys_between_outboxes(&self) -> bool {
         // The outbox's name is the only header that a key may have.
         let is_header =
             |name| self.bindings.get(name).is_some_and(|it| matches!(it.source, BindingSource::Header(_)));
-        !self.compares_content && !self.key.names().any(is_header)
+        !self.key.names().any(is_header)
     }
 
     /// Rejects a tombstone, or JSON inside a wrapper such as Kafka Connect's envelope. The bindings would find

@@ -18,7 +18,8 @@ pub const PUBLICATION: &str = "consign-publication";
 /// The header that marks the outbox event of a pushed message. Its value is the consumer's name.
 pub const PUSHED_HEADER: &str = "consign-pushed-by";
 
-/// Marks a push that comes straight from an outbox, so that consign has no marker of its own for it. It is never stored.
+/// Marks a push that comes straight from an outbox, so that consign has no marker of its own for it. Its value is
+/// the event's id. It is never stored.
 pub const DIRECT_PUSH_HEADER: &str = "consign-direct-push";
 
 /// The header with the name of the outbox that an event comes from.

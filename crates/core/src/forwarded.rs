@@ -17,6 +17,9 @@ const JSON_BYTES_MAX: usize = 64 << 10;
 /// handler's inbox, so the inbox must write nothing under that name.
 const FROM_QUEUE: (&str, &str) = ("consign-source", "queue");
 
+/// Gives the handler of a direct push the event's own id, so that its inbox finds the marker of its own loop.
+const EVENT_ID: &str = "consign-event-id";
+
 /// The `CloudEvents` attributes, which a relay adds to each message.
 const ATTRIBUTE_PREFIXES: [&str; 2] = ["cloudEvents:", "ce_"];
 
@@ -36,16 +39,15 @@ pub fn forwarded_headers(headers: &Headers) -> Headers {
     stored.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// Returns the headers of a push for its handler, as a JSON object in printable ASCII, or `None` if there are none.
+/// Returns the headers of a push for its handler, as a JSON object in printable ASCII.
 ///
 /// # Errors
 ///
 /// Fails if the headers are too large. Without one of them, a handler might choose the wrong tenant.
-pub fn forwarded_json(headers: &Headers) -> Result<Option<String>, String> {
+pub fn forwarded_json(headers: &Headers) -> Result<String, String> {
     let mut forwarded = public_headers(headers);
-    if headers.iter().all(|(name, _)| name != DIRECT_PUSH_HEADER) {
-        forwarded.extend([FROM_QUEUE]);
-    }
+    let direct = headers.iter().rfind(|(name, _)| name == DIRECT_PUSH_HEADER);
+    forwarded.extend([direct.map_or(FROM_QUEUE, |(_, id)| (EVENT_ID, id))]);
     let entries: Vec<String> =
         forwarded.into_iter().map(|(name, value)| format!("{}:{}", quoted(name), quoted(value))).collect();
     let json = format!("{{{}}}", entries.join(","));
@@ -57,7 +59,7 @@ pub fn forwarded_json(headers: &Headers) -> Result<Option<String>, String> {
             json.len()
         ));
     }
-    Ok((!entries.is_empty()).then_some(json))
+    Ok(json)
 }
 
 /// Leaves out consign's own headers, except the outbox's name.
@@ -91,8 +93,8 @@ mod tests {
     }
 
     /// Returns the JSON of a direct push.
-    fn json(headers: &[(&str, &str)]) -> Result<Option<String>, String> {
-        forwarded_json(&owned(&[headers, &[(DIRECT_PUSH_HEADER, "")]].concat()))
+    fn json(headers: &[(&str, &str)]) -> Result<String, String> {
+        forwarded_json(&owned(&[headers, &[(DIRECT_PUSH_HEADER, "e")]].concat()))
     }
 
     #[test]
@@ -108,29 +110,29 @@ mod tests {
     fn a_handler_gets_all_headers_but_consigns_own() {
         let headers = [("ce_kind", "1"), ("consign-repeat", "1"), ("traceparent", "00")];
 
-        assert_eq!(json(&headers).unwrap().unwrap(), r#"{"ce_kind":"1","traceparent":"00"}"#);
+        assert_eq!(json(&headers).unwrap(), r#"{"ce_kind":"1","consign-event-id":"e","traceparent":"00"}"#);
     }
 
     #[test]
     fn only_a_stored_push_says_that_it_comes_from_a_queue() {
-        assert_eq!(forwarded_json(&owned(&[])).unwrap().unwrap(), r#"{"consign-source":"queue"}"#);
-        assert_eq!(json(&[FROM_QUEUE]), Ok(None));
+        assert_eq!(forwarded_json(&owned(&[])).unwrap(), r#"{"consign-source":"queue"}"#);
+        assert_eq!(json(&[FROM_QUEUE, (EVENT_ID, "forged")]).unwrap(), r#"{"consign-event-id":"e"}"#);
     }
 
     #[test]
     fn any_text_stays_on_one_line_of_ascii() {
         assert_eq!(
-            json(&[("é", "\"\r\n\u{7f}😀")]).unwrap().unwrap(),
-            r#"{"\u00e9":"\"\u000d\u000a\u007f\ud83d\ude00"}"#
+            json(&[("é", "\"\r\n\u{7f}😀")]).unwrap(),
+            r#"{"consign-event-id":"e","\u00e9":"\"\u000d\u000a\u007f\ud83d\ude00"}"#
         );
     }
 
     #[test]
     fn the_largest_headers_of_a_client_package_fit_and_larger_ones_fail() {
-        let fitting = "x".repeat(JSON_BYTES_MAX - r#"{"a":""}"#.len());
+        let fitting = "x".repeat(JSON_BYTES_MAX - r#"{"a":"","consign-event-id":"e"}"#.len());
 
-        assert_eq!(json(&[("a", &"\u{7f}".repeat(8192))]).unwrap().unwrap().matches("u007f").count(), 8192);
-        assert_eq!(json(&[("a", &fitting)]).unwrap().unwrap().len(), JSON_BYTES_MAX);
+        assert_eq!(json(&[("a", &"\u{7f}".repeat(8192))]).unwrap().matches("u007f").count(), 8192);
+        assert_eq!(json(&[("a", &fitting)]).unwrap().len(), JSON_BYTES_MAX);
         assert!(json(&[("a", &fitting), ("b", "1")]).unwrap_err().contains("the limit of a push is 65536"));
     }
 }

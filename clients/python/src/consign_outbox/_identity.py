@@ -52,13 +52,6 @@ class Identity:
         """Returns whether messages of two types get the same key from equal values, under whatever names."""
         return self._parts[::2] == other._parts[::2] and not (self._names_event or other._names_event)
 
-    def with_outbox(self, fingerprint: str | None, outbox: str | None) -> str | None:
-        """Ends the fingerprint with a hash of the outbox's name, if two tenants can have the same key."""
-        if not outbox or "event_id" in self._parts[1::2]:
-            return fingerprint
-        digest = hashlib.sha256(outbox.encode(errors="replace")).hexdigest()
-        return f"{(fingerprint or '')[:_CONTENT_DIGITS]}@{digest[:_OUTBOX_DIGITS]}"
-
     def of(self, message_id: str | None, event_type: str, body: bytes) -> Identified:
         """Returns the business key and the fingerprint, or raises `Reject`."""
         try:
@@ -99,11 +92,22 @@ class Identity:
         return key
 
 
+def with_outbox(fingerprint: str | None, outbox: str | None) -> str | None:
+    """Ends the fingerprint with a hash of the outbox's name, because two tenants can have the same key."""
+    if not outbox:
+        return fingerprint
+    digest = hashlib.sha256(outbox.encode(errors="replace")).hexdigest()
+    return f"{(fingerprint or '')[:_CONTENT_DIGITS]}@{digest[:_OUTBOX_DIGITS]}"
+
+
 def is_same_operation(fingerprint: str | None, stored: str | None) -> bool:
-    """Compares the content if the message has a fingerprint of it, and the outboxes if both are known."""
+    """Compares the content if both have a fingerprint of it, and the outboxes if both are known."""
     content, _, outbox = (fingerprint or "").partition("@")
     stored_content, _, stored_outbox = (stored or "").partition("@")
-    has_same_content = content[:_CONTENT_DIGITS] in ("", stored_content[:_CONTENT_DIGITS])
+    has_same_content = not stored_content or content[:_CONTENT_DIGITS] in (
+        "",
+        stored_content[:_CONTENT_DIGITS],
+    )
     return has_same_content and (not outbox or stored_outbox in ("", outbox))
 
 

@@ -17,7 +17,7 @@ from ._duration import Duration, seconds
 from ._errors import database_code
 from ._event import PAYLOAD_BYTES_MAX, encode
 from ._failures import Failures
-from ._identity import KEY_CHARACTERS_MAX, Identity, fingerprint_of
+from ._identity import KEY_CHARACTERS_MAX, Identity, fingerprint_of, with_outbox
 from ._lock_wait import LOCKED, MarkerLockedError
 from ._log import Warnings, log
 from ._markers import PUSHED_SUFFIX, Isolation, Marker, Markers, partly_applied
@@ -231,8 +231,9 @@ class BaseInbox(Generic[Transaction]):
             )
         name = self.name + PUSHED_SUFFIX if pushed else self.name
         is_from_queue = pushed and message.headers.get("consign-source") == "queue"
-        fingerprint = handler.identity.with_outbox(fingerprint, message.headers.get("consign-outbox"))
-        marker = Marker(name, key, message.id, fingerprint, pushed, is_from_queue)
+        fingerprint = with_outbox(fingerprint, message.headers.get("consign-outbox"))
+        own_id = message.headers.get("consign-event-id") if pushed else None
+        marker = Marker(name, key, message.id, fingerprint, pushed, is_from_queue, own_id)
         return Delivery(message, handler, payload, marker)
 
     def _apply(self, delivery: Delivery, within: Transaction | None = None) -> Outcome:

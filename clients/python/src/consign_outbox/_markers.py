@@ -14,7 +14,7 @@ from typing import Generic, Literal, get_args
 from ._driver import Driver, Transaction, is_postgres
 from ._errors import database_code, find_hidden_deadlock
 from ._event import qualify
-from ._identity import is_same_operation
+from ._identity import KEY_CHARACTERS_MAX, is_same_operation
 from ._lock_wait import LIMITED_POSTGRES_INSERT, LOCK_TIMEOUTS, MarkerLockedError, limiting_mysql_wait
 from ._log import Warnings, log
 from ._result import Conflict, PartlyApplied
@@ -38,6 +38,14 @@ class Marker:
     is_pushed: bool = False
     # The other name then belongs to consign's consumer, which would take a copy for its own marker.
     is_from_queue: bool = False
+    # The event's own id, from which the id of a direct push can differ.
+    own_id: str | None = None
+
+    @property
+    def other_key(self) -> str:
+        """Returns the key as the other path computes it, which would reject one that is too long."""
+        key = self.key.replace(self.event_id, self.own_id) if self.event_id and self.own_id else self.key
+        return key if len(key) <= KEY_CHARACTERS_MAX else self.key
 
     @property
     def other_name(self) -> str:
@@ -221,7 +229,7 @@ class Markers(Generic[Transaction]):
         is_mysql = not is_postgres(self._driver.dialect(transaction))
         # IGNORE hides only a duplicate, because the table has just accepted these values.
         sql = f"INSERT IGNORE {into}" if is_mysql else f"INSERT {into} ON CONFLICT DO NOTHING"
-        values = {"name": marker.other_name, "key": marker.key, "event_id": marker.event_id}
+        values = {"name": marker.other_name, "key": marker.other_key, "event_id": marker.event_id}
         return self._driver.execute(transaction, sql, values | {"fingerprint": fingerprint}) == 1
 
     def _read_other(self, transaction: Transaction, marker: Marker, locks: bool) -> list[str | None]:
@@ -229,7 +237,7 @@ class Markers(Generic[Transaction]):
         sql = f"SELECT fingerprint FROM {self._table} {_WHERE} AND comparison_version IS NULL"
         if locks and not is_postgres(self._driver.dialect(transaction)):
             sql += " LOCK IN SHARE MODE"
-        values = {"name": marker.other_name, "key": marker.key}
+        values = {"name": marker.other_name, "key": marker.other_key}
         return [row[0] for row in self._driver.query(transaction, sql, values)]
 
     def _read(self, transaction: Transaction, marker: Marker, is_joined: bool) -> list[str | None]:
@@ -248,7 +256,8 @@ class Markers(Generic[Transaction]):
                 values = {"name": marker.name, "key": marker.key, "first": first, "final": marker.fingerprint}
                 count = self._driver.execute(transaction, sql, values)
                 if not marker.is_from_queue:
-                    self._driver.execute(transaction, sql, values | {"name": marker.other_name})
+                    copy = {"name": marker.other_name, "key": marker.other_key}
+                    self._driver.execute(transaction, sql, values | copy)
             else:
                 count = len(self._read(transaction, marker, is_joined=False))
         except Exception as error:

@@ -92,10 +92,8 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
         set(&mut request, name, value.trim())?;
     }
     // A push passes on headers of the consumed message to its handler, as one JSON value.
-    if event.pushed_by().is_some()
-        && let Some(headers) = forwarded_json(&event.headers)?
-    {
-        set(&mut request, FORWARDED_HEADER, &headers)?;
+    if event.pushed_by().is_some() {
+        set(&mut request, FORWARDED_HEADER, &forwarded_json(&event.headers)?)?;
     }
 
     if options.encoding == Encoding::CloudEvents {

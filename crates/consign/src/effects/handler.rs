@@ -34,7 +34,7 @@ impl PushHandler {
     pub fn as_push(&self, event: &Event) -> Event {
         let mut event = event.clone();
         event.headers.push((PUSHED_HEADER.to_owned(), self.consumer.clone()));
-        event.headers.push((DIRECT_PUSH_HEADER.to_owned(), String::new()));
+        event.headers.push((DIRECT_PUSH_HEADER.to_owned(), event.id.as_str().to_owned()));
         event
     }
 }

@@ -166,6 +166,7 @@ async fn the_events_headers_arrive_as_json_with_and_without_a_queue() {
         let json = head.lines().find_map(|line| line.strip_prefix("consign-headers: ")).unwrap();
         assert_contains(json, &[&headers.replace('é', "\\u00e9")[1..]]);
         assert_eq!(json.contains(r#""consign-source":"queue""#), rest == queue);
+        assert_eq!(json.contains(r#""consign-event-id":"e-1""#), rest != queue);
         assert!(!head.contains("\nx-forwarded-user"), "{head}");
     }
 }

@@ -37,6 +37,26 @@ async fn a_key_that_another_tenant_has_applied_is_a_conflict(database: Database)
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_event_id_that_another_tenant_has_used_is_a_conflict() {
+    let consumer = "[[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'all'\nkey = '{event_id}'\n\
+                    statement = [{ sql = 'INSERT INTO invoice VALUES (:event_id)' }]\n";
+    let deployment = tenants(Database::Sqlite, "[1, 2]", consumer).await;
+    deployment.replace_in_config("t{each}-", "");
+    deployment.run("CREATE TABLE invoice (event_id TEXT)").await;
+    insert(&deployment, "outbox_1", "paid", "NEW").await;
+    insert(&deployment, "outbox_2", "paid", "NEW").await;
+
+    let mut running = Child::start("run", &deployment.config, &[]);
+
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 1).await;
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM invoice").await, 1);
+    let id = deployment.first_value("SELECT MIN(id) FROM consign_conflict").await;
+    run_command(&["conflicts", "resolve", &id, "--reprocess"], &deployment.config).assert_success();
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM invoice", 2).await;
+    running.drain(WAIT_LIMIT).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn equal_business_keys_of_two_tenants_are_both_applied_if_the_key_names_the_outbox() {
     let consumer = "[[consumer]]\nname = \"billing\"\nsource = \"main\"\nqueue = \"all\"\nkey = \"order:{event_type}\"\n\
                     compare = []\nstatement = [{ sql = \"INSERT INTO invoice VALUES (:event_id)\" }]\n";

@@ -12,7 +12,7 @@ import java.util.regex.Pattern;
  * top-level field of the payload, a bound name, {@code event_id} or {@code event_type}.
  */
 public final class Key {
-    private static final int CHARACTERS_MAX = 128;
+    static final int CHARACTERS_MAX = 128;
     private static final Pattern BRACE = Pattern.compile("[{}]");
     private static final Object ABSENT = new Object();
 
@@ -114,17 +114,18 @@ public final class Key {
         return new Identity(key, Json.sha256(content));
     }
 
-    /** Ends a marker's fingerprint with a hash of the outbox's name, if two tenants can have the same key. */
-    String withOutbox(String content, String outbox) {
-        if (outbox == null || outbox.isEmpty() || template.contains("{event_id}")) {
+    /** Ends a marker's fingerprint with a hash of the outbox's name, because two tenants can have the same key. */
+    static String withOutbox(String content, String outbox) {
+        if (outbox == null || outbox.isEmpty()) {
             return content;
         }
         return contentPart(content) + "@" + Json.sha256(outbox).substring(0, OUTBOX_DIGITS);
     }
 
-    /** Compares the content if the message has a fingerprint of it, and the outboxes if both are known. */
+    /** Compares the content if both have a fingerprint of it, and the outboxes if both are known. */
     static boolean isSameOperation(String own, String stored) {
-        boolean hasSameContent = contentPart(own).isEmpty() || contentPart(own).equals(contentPart(stored));
+        boolean hasSameContent = contentPart(own).isEmpty() || contentPart(stored).isEmpty()
+            || contentPart(own).equals(contentPart(stored));
         return hasSameContent
             && (outboxPart(own).isEmpty() || outboxPart(stored).isEmpty()
                 || outboxPart(own).equals(outboxPart(stored)));

@@ -39,7 +39,14 @@ final class Markers {
     // The constant condition keeps MySQL from locking a gap.
     private static final String UPDATE_NOTHING = "UPDATE @consumed_operation SET fingerprint = NULL WHERE 1 = 0";
 
-    record Marker(String consumer, String key, String eventId, String fingerprint, boolean isPushed) {
+    /** {@code ownId} is the event's own id, from which the id of a direct push can differ. */
+    record Marker(String consumer, String key, String eventId, String fingerprint, boolean isPushed, String ownId) {
+        /** Returns the key as the other path computes it, which would reject one that is too long. */
+        String otherKey() {
+            String other = eventId == null || ownId == null ? key : key.replace(eventId, ownId);
+            return other.codePointCount(0, other.length()) <= Key.CHARACTERS_MAX ? other : key;
+        }
+
         String otherName() {
             int length = consumer.length() - PUSHED_SUFFIX.length();
             return isPushed ? consumer.substring(0, length) : consumer + PUSHED_SUFFIX;
@@ -73,7 +80,7 @@ final class Markers {
     /** Applies a push from a consumer of a queue. That consumer would take a copy for its own marker. */
     Claim applyFromQueue(Marker marker, Inbox.JdbcTask<Exception> task) throws Exception {
         // On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
-        var other = store.inTransaction(each -> store.query(each, SELECT_OTHER, marker.otherName(), marker.key()));
+        var other = store.inTransaction(each -> store.query(each, SELECT_OTHER, marker.otherName(), marker.otherKey()));
         return store.inTransaction(each -> apply(each, marker, false, other, () -> task.run(each)));
     }
 
@@ -119,7 +126,7 @@ final class Markers {
             throw new IllegalStateException(BROKEN_TRANSACTION);
         }
         if (isProvisional && knownOther == null) {
-            store.update(connection, FINISH, marker.fingerprint(), marker.otherName(), marker.key(), first);
+            store.update(connection, FINISH, marker.fingerprint(), marker.otherName(), marker.otherKey(), first);
         }
         return claim;
     }
@@ -132,7 +139,7 @@ final class Markers {
     /** Throws unless the database accepts a new marker now. */
     void probe(String consumer) throws Exception {
         store.inTransaction(connection -> {
-            apply(connection, new Marker(consumer, "probe:" + randomHex(), null, null, false), false, () -> {});
+            apply(connection, new Marker(consumer, "probe:" + randomHex(), null, null, false, null), false, () -> {});
             connection.rollback();
             return null;
         });
@@ -186,11 +193,11 @@ final class Markers {
         boolean isMysql = Dialect.of(connection) == Dialect.MYSQL;
         // IGNORE hides only a duplicate, because the table has just accepted these values.
         String insert = isMysql ? "INSERT IGNORE " + INTO_COPY : "INSERT " + INTO_COPY + " ON CONFLICT DO NOTHING";
-        if (store.update(connection, insert, marker.otherName(), marker.key(), marker.eventId(), fingerprint) == 1) {
+        if (store.update(connection, insert, marker.otherName(), marker.otherKey(), marker.eventId(), fingerprint) == 1) {
             return List.of();
         }
         String lock = isMysql && mayLock ? " LOCK IN SHARE MODE" : "";
-        return store.query(connection, SELECT_OTHER + lock, marker.otherName(), marker.key());
+        return store.query(connection, SELECT_OTHER + lock, marker.otherName(), marker.otherKey());
     }
 
     /** Returns false if the marker exists. */
