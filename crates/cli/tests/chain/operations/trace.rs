@@ -336,7 +336,7 @@ async fn a_failing_source_is_unknown_and_does_not_hide_the_others() {
     let away = deployment.config_builder().broker(through).write("away.toml");
     let unbound = deployment
         .config_builder()
-        .set("destination.main.queue.0.external", "true")
+        .set("destination.main.queue.0.declared_elsewhere", "true")
         .set("destination.main.queue.0.bindings", "[]")
         .write("unbound.toml");
     let trace = |path| Traced::new(&run_trace(&["e-1"], path));
