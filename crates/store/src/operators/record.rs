@@ -40,32 +40,6 @@ pub struct AuditLine {
     pub by: Audit,
 }
 
-/// Selects a page of outbox events.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EventFilter<'f> {
-    /// A standard status, such as `NEW`.
-    pub status: &'f str,
-    /// Whether to sort by descending due time.
-    pub newest_first: bool,
-    /// The due time and id of the last event on the previous page.
-    pub behind: Option<(&'f str, &'f str)>,
-    pub limit: u32,
-}
-
-/// An event without its payload.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListedEvent {
-    pub event_id: String,
-    pub event_type: Option<String>,
-    pub aggregate_id: Option<String>,
-    pub attempts: u64,
-    pub due_at: Option<String>,
-    /// Time since the event was created, by the database's clock.
-    pub age: Option<Duration>,
-    /// The last publish error, if the table stores it.
-    pub last_error: Option<String>,
-}
-
 /// Selects conflicts, which are listed newest first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConflictFilter {

@@ -3,7 +3,7 @@
 use consign_core::event::EventId;
 use consign_core::route::RouteTable;
 use consign_store::destination::DestinationFilter;
-use consign_store::record::{DeadFilter, EventFilter};
+use consign_store::record::DeadFilter;
 use consign_store::replay::ReplayFilter;
 use consign_store::trace::Sought;
 
@@ -30,17 +30,13 @@ async fn input_that_a_column_cannot_hold_finds_nothing() {
         let destination = Some(DestinationFilter::new("Paid", &RouteTable::default()));
         let dead = DeadFilter { event_type: Some(kind.into()), destination, ..DeadFilter::default() };
         let replay = ReplayFilter { aggregate: Some(id.into()), ..ReplayFilter::default() };
-        let page =
-            EventFilter { status: "DEAD", newest_first: true, behind: Some(("2999-01-01", ID)), limit: 9 };
-        let page = if found == 1 { page } else { EventFilter { behind: Some((id, id)), ..page } };
         let counts = [
             outbox.search(Sought::Aggregate(id), 9, 9).await.unwrap().events.len(),
             outbox.trace(&EventId::stored(id)).await.unwrap().iter().count(),
             outbox.dead(&dead).await.unwrap().len(),
             outbox.replay_page(&replay, None, 9).await.unwrap().last.iter().count(),
-            outbox.list(page).await.unwrap().len(),
         ];
-        assert_eq!(counts, [found; 5], "{id:?}");
+        assert_eq!(counts, [found; 4], "{id:?}");
     }
     assert_eq!(outbox.status().await.unwrap().dead, Some(1));
 }
