@@ -587,16 +587,4 @@ pub trait InboxStore: Send + Sync {
         let _ = (reporter, problem, duration);
         async { Ok(()) }
     }
-
-    /// The same as [`OutboxStore::share_trouble`] for the processes of one consumer.
-    fn share_trouble(
-        &self,
-        consumer: &str,
-        notes: &[SystemicFailureNote],
-    ) -> impl Future<Output = Result<Vec<SystemicFailure>, StoreError>> + Send {
-        let _ = (consumer, notes);
-        async {
-            Err(StoreError::Schema("this store cannot share systemic failures between processes".into()))
-        }
-    }
 }

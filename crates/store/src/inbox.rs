@@ -19,7 +19,6 @@ use consign_core::finding::Finding;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{DeadDelivery, InboxStore, StoreError};
 use consign_core::problem::Problem;
-use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
@@ -30,7 +29,6 @@ use crate::operators::record::draft::{ConflictDraft, DeadDraft};
 use crate::operators::status::{InboxStatus, OpenDeliveries};
 use crate::outbox::Outbox;
 use crate::outbox::queries::status::Totals;
-use crate::outbox::relay::systemic_failures;
 use crate::table::cache::Cached;
 use crate::table::mapping::{MarkerMapping, OutboxMapping};
 
@@ -238,14 +236,5 @@ impl<D: Backend> InboxStore for Inbox<D> {
         duration: Duration,
     ) -> Result<(), StoreError> {
         self.store().report_problem(reporter, problem, duration).await
-    }
-
-    /// Exchanges systemic failures, which affect all messages of a consumer, with its other processes.
-    async fn share_trouble(
-        &self,
-        consumer: &str,
-        notes: &[SystemicFailureNote],
-    ) -> Result<Vec<SystemicFailure>, StoreError> {
-        systemic_failures::share(self.store(), Purpose::General, format!("consumer {consumer}"), notes).await
     }
 }

@@ -364,7 +364,7 @@ impl<D: Backend> OutboxStore for Outbox<D> {
         }
         let began = Instant::now();
         let owner = systemic_failures::of_outbox(self.mapping());
-        let shared = systemic_failures::share(self.store(), Purpose::Settle, owner, notes).await;
+        let shared = systemic_failures::share(self.store(), owner, notes).await;
         activity.record_failures(began, !shared.as_ref().is_ok_and(Vec::is_empty));
         shared
     }

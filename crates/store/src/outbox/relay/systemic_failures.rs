@@ -1,10 +1,10 @@
 //! Shares systemic failures between processes through the table `consign_trouble`.
 //!
-//! A failure is systemic if it affects all messages of a route or a consumer, for example a missing binding.
+//! A failure is systemic if it affects all messages of a route, for example a missing binding.
 //! Each process writes *notes* about what it saw: a failure, a success, or a request to send the next probe.
 //! It then reads the combined state, so that all processes open and close their circuit breakers together.
 //!
-//! A row's *owner* is the outbox or consumer, and its *scope* is the part that fails, such as one route.
+//! A row's *owner* is the outbox, and its *scope* is the part that fails, such as one route.
 
 use std::time::{Duration, Instant};
 
@@ -34,10 +34,9 @@ use crate::table::numbers::{count, micros};
 /// Maximum stored length of an error text. It fits a TEXT column with any characters.
 const REASON_BYTES_MAX: usize = 4096;
 
-/// Writes this process's notes and returns the shared state. `owner` names the outbox or consumer.
+/// Writes this process's notes and returns the shared state. `owner` names the outbox.
 pub(crate) fn share<'a>(
     database: &'a Database,
-    purpose: Purpose,
     owner: String,
     notes: &'a [SystemicFailureNote],
 ) -> BoxFuture<'a, Result<Vec<SystemicFailure>, StoreError>> {
@@ -50,7 +49,7 @@ pub(crate) fn share<'a>(
 
         let notes = notes.to_vec();
         let started = Instant::now();
-        let unit = database.transact(purpose, move |session| {
+        let unit = database.transact(Purpose::Settle, move |session| {
             async move {
                 let mut granted_probes = Vec::new();
                 // Delete the failures that no process has reported for an hour.

@@ -1,4 +1,4 @@
--- Purpose: records a systemic failure of a route or consumer, and optionally pauses it.
+-- Purpose: records a systemic failure of a route, and optionally pauses it.
 -- Locks: the row.
 -- Index: primary key.
 -- Why: a failure after a success starts a new incident. A report without a pause does not end an existing pause, and a pause

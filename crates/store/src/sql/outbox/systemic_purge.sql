@@ -1,5 +1,5 @@
 -- Purpose: deletes systemic failures that have not been reported for an hour.
--- Locks: the rows of one outbox or consumer.
+-- Locks: the rows of one outbox.
 -- Index: primary key.
 DELETE FROM "consign_trouble"
 WHERE "owner" = :owner

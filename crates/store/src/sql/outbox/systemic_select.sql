@@ -1,4 +1,4 @@
--- Purpose: returns the current systemic failures of one outbox or consumer.
+-- Purpose: returns the current systemic failures of one outbox.
 -- Locks: none.
 -- Index: primary key.
 -- Why: a failure that has not been reported for an hour counts as over, for example because its traffic stopped. The limit is

@@ -1,4 +1,4 @@
--- Purpose: records a success on a route or consumer that has a systemic failure, and ends its pause.
+-- Purpose: records a success on a route that has a systemic failure, and ends its pause.
 -- Locks: the row.
 -- Index: primary key.
 -- Why: a success from before the failure began does not end the pause.
