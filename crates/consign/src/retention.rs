@@ -208,15 +208,6 @@ mod tests {
             Ok("2026-01-01 00:00:00.000000".into())
         }
 
-        async fn look_at_sent(
-            &self,
-            _: &str,
-            _: Option<&SentPosition>,
-            _: u32,
-        ) -> Result<PurgeStep, StoreError> {
-            unreachable!("the background purge never does a dry run")
-        }
-
         async fn purge_sent(
             &self,
             _: &str,

@@ -88,16 +88,8 @@ pub trait Retention: Send + Sync {
     /// Returns the database's current time minus `age`, as text. Compute this cut-off once per purge.
     fn before(&self, age: Duration) -> impl Future<Output = Result<String, StoreError>> + Send;
 
-    /// Examines up to `rows` SENT rows after the position `after`, without deleting any.
-    fn look_at_sent(
-        &self,
-        before: &str,
-        after: Option<&SentPosition>,
-        rows: u32,
-    ) -> impl Future<Output = Result<PurgeStep, StoreError>> + Send;
-
-    /// Like [`Self::look_at_sent`], but deletes the rows sent before `before` that are still SENT. The last
-    /// steps delete the old results of HTTP calls, which they do not count.
+    /// Examines up to `rows` SENT rows after the position `after`, and deletes those sent before `before` that are
+    /// still SENT. The last steps delete the old results of HTTP calls, which they do not count.
     fn purge_sent(
         &self,
         before: &str,

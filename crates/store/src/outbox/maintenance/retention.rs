@@ -59,15 +59,6 @@ impl<D: Backend> Retention for Outbox<D> {
         Ok(before)
     }
 
-    async fn look_at_sent(
-        &self,
-        before: &str,
-        after: Option<&SentPosition>,
-        rows: u32,
-    ) -> Result<PurgeStep, StoreError> {
-        Ok(self.read_sent_page(before, after, rows).await?.0)
-    }
-
     async fn purge_sent(
         &self,
         before: &str,

@@ -7,6 +7,7 @@ use consign_conformance::store::settlement::{refused, sent, turned_away};
 use consign_core::event::EventId;
 use consign_core::ports::OutboxStore;
 use consign_core::settle::{SettleBatch, Settled};
+use consign_store::outbox::maintenance::retention::{Expired, PurgePage, run_purge_step};
 use consign_store::record::Audit;
 use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
@@ -57,7 +58,8 @@ async fn old_sent_rows_are_purged_at_any_step_size_and_recent_or_replayed_ones_s
         let mut purged = 0;
         let mut after = None;
         loop {
-            let looked = outbox.look_at_sent(&before, after.as_ref(), rows).await.unwrap();
+            let page = PurgePage { before: &before, after: after.as_ref(), rows, deletes: false };
+            let looked = run_purge_step(&outbox, Expired::Events, page).await.unwrap();
             let step = outbox.purge_sent(&before, after.as_ref(), rows).await.unwrap();
             assert_eq!((looked.old, looked.purged, step.purged), (step.old, 0, step.old), "rows {rows}");
             examined += step.examined;
