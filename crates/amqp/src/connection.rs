@@ -41,8 +41,6 @@ pub struct ServerInfo {
     pub product: String,
     /// Version, such as `4.1.0`.
     pub version: String,
-    /// The cluster name, or empty if the server did not send one.
-    pub cluster_name: String,
     /// The names of the server's enabled capabilities.
     pub capabilities: BTreeSet<String>,
 }

@@ -30,7 +30,6 @@ use consign_core::event::Event;
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::relay::http::kept::SLOT_KEPT_MAX;
 use consign_core::route::{DestinationName, Limits};
-use tokio::sync::SemaphorePermit;
 use tokio::time::Instant;
 
 use connection::{ExchangeFailure, Host, HttpConnection, Keepalive};
@@ -177,12 +176,6 @@ impl Provider {
             }
             None => format!("{route} accepts connections"),
         })
-    }
-
-    /// Waits for a free request slot. This limits concurrency across the relays of several outboxes in one
-    /// process; a single relay already respects the limit.
-    pub async fn turn(&self) -> SemaphorePermit<'_> {
-        self.request_slots.take_regular().await
     }
 
     /// Returns the conversation that sends the lookup and the request of one attempt to deliver `event`.

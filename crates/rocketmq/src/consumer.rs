@@ -25,7 +25,7 @@ use crate::identity::{ClientIdentity, resource};
 use crate::message::duration;
 use crate::options::Options;
 use crate::readiness::Readiness;
-use crate::route::{RoutedBroker, TopicRoute};
+use crate::route::RoutedBroker;
 use crate::session::{ClientRole, ClientSession, lock};
 use crate::status::check;
 use crate::transport::{Messages, ProxyLink};
@@ -137,11 +137,6 @@ impl Consumer {
         Ok(Self { inner: Arc::new(Inner { session, group, subscriptions, turn, lost_attempts }) })
     }
 
-    /// Returns the id that identifies this consumer to the proxies.
-    pub fn client_id(&self) -> &str {
-        self.inner.session.shared().identity.client_id()
-    }
-
     /// Watches whether this consumer is registered with a proxy.
     pub fn readiness(&self) -> watch::Receiver<Readiness> {
         self.inner.session.shared().readiness()
@@ -156,11 +151,6 @@ impl Consumer {
     /// missing group, and sends no update when the group is created or changed.
     pub fn ask_for_settings(&self) {
         self.inner.session.shared().want_settings();
-    }
-
-    /// Returns a topic's route, cached for at most 30 seconds.
-    pub async fn route(&self, topic: &str, deadline: Instant) -> Result<TopicRoute, CallError> {
-        Ok(self.inner.session.shared().route(topic, deadline).await?.summary())
     }
 
     /// Returns the number of topic and broker pairs, each of which is polled separately. With fewer

@@ -20,8 +20,6 @@ pub struct TopicRoute {
     pub accepts: Vec<TopicKind>,
     /// The names of the brokers with writable queues.
     pub writable: Vec<String>,
-    /// The names of the brokers with readable queues.
-    pub readable: Vec<String>,
 }
 
 /// The brokers of a topic and the proxies in front of each.
@@ -117,12 +115,8 @@ impl ProxyRoute {
     }
 
     pub(crate) fn summary(&self) -> TopicRoute {
-        let names = |brokers: &[RoutedBroker]| brokers.iter().map(|broker| broker.name.clone()).collect();
-        TopicRoute {
-            accepts: self.accepts.clone(),
-            writable: names(&self.writable),
-            readable: names(&self.readable),
-        }
+        let writable = self.writable.iter().map(|broker| broker.name.clone()).collect();
+        TopicRoute { accepts: self.accepts.clone(), writable }
     }
 }
 

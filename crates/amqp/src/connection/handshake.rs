@@ -249,7 +249,6 @@ fn server_info(properties: &FieldTable) -> ServerInfo {
     ServerInfo {
         product: text("product"),
         version: text("version"),
-        cluster_name: text("cluster_name"),
         capabilities: capabilities
             .into_iter()
             .flat_map(FieldTable::iter)

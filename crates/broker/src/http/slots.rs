@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 /// The request slots of one provider.
 #[derive(Debug)]
@@ -42,10 +42,6 @@ impl RequestSlots {
             extra: Arc::new(Semaphore::new(1)),
             kept: watch::Sender::default(),
         }
-    }
-
-    pub(super) async fn take_regular(&self) -> SemaphorePermit<'_> {
-        self.regular.acquire().await.expect("the semaphore is never closed")
     }
 
     /// Waits for a slot that an event of this type may take.

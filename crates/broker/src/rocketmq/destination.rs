@@ -162,11 +162,6 @@ impl RocketMqDestination {
         })
     }
 
-    /// Unregisters from the proxies. In-flight publishes continue.
-    pub async fn close(&self) {
-        self.producer.close().await;
-    }
-
     /// Returns the reason if the producer is disconnected. Sending anyway could use a connection that only
     /// appears open, which would leave the outcome unknown.
     fn disconnection_reason(&self) -> Option<String> {

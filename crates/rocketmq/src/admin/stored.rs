@@ -126,17 +126,6 @@ impl StoredMessage {
         self.property("UNIQ_KEY")
     }
 
-    /// Returns the id of this copy, which encodes its broker and log offset.
-    pub fn copy_id(&self) -> String {
-        let address: Vec<u8> = match self.store_host.ip() {
-            IpAddr::V4(address) => address.octets().to_vec(),
-            IpAddr::V6(address) => address.octets().to_vec(),
-        };
-        let port = u32::from(self.store_host.port()).to_be_bytes();
-        let bytes = address.into_iter().chain(port).chain(self.log_offset.to_be_bytes());
-        hex::encode_upper(bytes.collect::<Vec<u8>>())
-    }
-
     /// Returns the original topic of a message that is stored in a system topic.
     pub fn real_topic(&self) -> Option<&str> {
         self.property("REAL_TOPIC")

@@ -69,8 +69,6 @@ pub struct Received {
     pub trace_context: Option<String>,
     /// The creation time, by the producer's clock.
     pub born_at: Option<SystemTime>,
-    /// The storage time on the broker. A redelivered message is stored again.
-    pub stored_at: Option<SystemTime>,
     /// The number of this delivery, starting at 1.
     pub delivery_attempt: u32,
     /// The name of the broker that holds the message.
@@ -79,8 +77,6 @@ pub struct Received {
     pub queue_id: i32,
     /// Offset in the queue.
     pub offset: i64,
-    /// The original topic, if the message was read from a dead-letter topic.
-    pub dead_letter_topic: Option<String>,
     /// The handle for acknowledging this delivery.
     pub handle: Handle,
 }
@@ -112,7 +108,6 @@ impl Received {
             properties: user_properties,
             trace_context: system.trace_context,
             born_at: date(system.born_timestamp.as_ref()),
-            stored_at: date(system.store_timestamp.as_ref()),
             delivery_attempt: system
                 .delivery_attempt
                 .and_then(|attempt| attempt.try_into().ok())
@@ -120,7 +115,6 @@ impl Received {
             broker: broker.name.clone(),
             queue_id: system.queue_id,
             offset: system.queue_offset.unwrap_or_default(),
-            dead_letter_topic: system.dead_letter_queue.map(|origin| origin.topic),
             handle,
         }
     }

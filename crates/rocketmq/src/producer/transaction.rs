@@ -197,8 +197,6 @@ pub struct Orphan {
     pub message_id: String,
     /// The broker's id of the transaction.
     pub transaction_id: String,
-    pub tag: Option<String>,
-    pub keys: Vec<String>,
     /// User properties.
     pub properties: BTreeMap<String, String>,
     pub body: Bytes,
@@ -225,8 +223,6 @@ impl Orphan {
             topic: resource.name.clone(),
             message_id: system.message_id,
             transaction_id: command.transaction_id,
-            tag: system.tag,
-            keys: system.keys,
             properties: user_properties,
             body,
             born_at,

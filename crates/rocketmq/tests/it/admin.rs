@@ -118,7 +118,7 @@ async fn a_message_is_found_by_its_id_and_pulled_from_its_queue() {
     assert_eq!(copies[0].tag(), Some("paid"));
     assert_eq!(copies[0].keys().collect::<Vec<_>>(), [format!("{id}-key")]);
     assert_eq!(&copies[0].body[..], b"paid");
-    assert_ne!(copies[0].copy_id(), copies[1].copy_id());
+    assert_ne!(copies[0].log_offset, copies[1].log_offset);
     assert_eq!(admin.end_offset(&broker, &topic, 0).await.unwrap(), 2);
     let second = admin.pull(&broker, &group, &topic, 0, 1, 32).await.unwrap();
     assert_eq!((second.messages.len(), second.next_offset), (1, 2));

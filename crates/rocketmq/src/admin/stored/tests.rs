@@ -89,7 +89,7 @@ fn a_discarded_half_message_has_its_id_topic_and_check_count() {
     assert_eq!(&message.body[..], b"{}");
     assert_eq!((message.queue_id, message.queue_offset, message.log_offset), (3, 9, 4096));
     assert_eq!(message.born_at, SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000));
-    assert_eq!(message.copy_id(), "7F00000100002A9F0000000000001000");
+    assert_eq!(message.store_host.to_string(), "127.0.0.1:10911");
     assert!(!message.compressed);
 }
 
@@ -115,7 +115,6 @@ fn long_topics_addresses_of_version_six_and_compression_are_read() {
     assert_eq!(messages[0].topic, topic);
     assert_eq!(messages[0].tag(), Some("paid"));
     assert_eq!(messages[0].store_host.to_string(), "[::1]:10911");
-    assert_eq!(messages[0].copy_id().len(), 56);
     assert!(messages[0].compressed);
 }
 
