@@ -93,8 +93,6 @@ macro_rules! inbox_suite {
 pub struct InboxCapabilities {
     /// The marker table has the optional columns `fingerprint` and `comparison_version`.
     pub fingerprint: bool,
-    /// Transactions with different keys can write concurrently. Otherwise the second one waits.
-    pub concurrent_writers: bool,
 }
 
 /// A row of the conflict table.

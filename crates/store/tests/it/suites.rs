@@ -382,10 +382,7 @@ impl InboxFixture for Fixture {
     }
 
     fn capabilities(&self) -> InboxCapabilities {
-        InboxCapabilities {
-            fingerprint: self.tables.full(),
-            concurrent_writers: self.tables.place != Place::File,
-        }
+        InboxCapabilities { fingerprint: self.tables.full() }
     }
 
     fn store(&self) -> Inbox {

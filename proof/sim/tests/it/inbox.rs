@@ -30,7 +30,7 @@ impl InboxFixture for SimInboxFixture {
     }
 
     fn capabilities(&self) -> InboxCapabilities {
-        InboxCapabilities { fingerprint: true, concurrent_writers: true }
+        InboxCapabilities { fingerprint: true }
     }
 
     fn store(&self) -> SimInbox {

@@ -18,7 +18,6 @@ pub struct AuditedMessage {
     /// The message id, which is the event id.
     pub event_id: String,
     pub payload: String,
-    pub routing_key: String,
     pub properties: Properties,
 }
 
@@ -82,7 +81,7 @@ impl Deployment {
                 break;
             }
             let payload = String::from_utf8_lossy(&delivery.body).into_owned();
-            audited.push(AuditedMessage { event_id, payload, routing_key: delivery.routing_key, properties });
+            audited.push(AuditedMessage { event_id, payload, properties });
         }
         connection.close(TIMEOUT).await;
     }
