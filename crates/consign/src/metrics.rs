@@ -65,11 +65,6 @@ impl Counter {
     pub fn add(&self, more: u64) {
         self.own.fetch_add(more, Ordering::Relaxed);
     }
-
-    /// Sets the counter to a total that is maintained elsewhere.
-    pub fn set(&self, total: u64) {
-        self.own.store(total, Ordering::Relaxed);
-    }
 }
 
 /// A value that can rise and fall. It is unknown until first set.

@@ -19,12 +19,6 @@ use crate::stuck::{self, Cause, Group, SAMPLED_MAX};
 pub mod by_outbox;
 mod growth;
 
-/// Inspects the config and all its databases and brokers.
-pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
-    let found = by_outbox::findings_by_outbox(config, None).await?;
-    Ok(found.into_iter().map(|(_, finding)| finding).collect())
-}
-
 /// Returns the findings that need no server.
 fn config_findings(config: &Config) -> Vec<Finding> {
     let summary = [

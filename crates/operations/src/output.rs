@@ -153,12 +153,6 @@ fn print_remark(style: Style, kind: &str, text: impl fmt::Display) {
     let _ = writeln!(io::stderr(), "{}: {}", style.paint(&io::stderr(), kind), lines.join("\n"));
 }
 
-/// Writes an indented JSON document and a line break, escaped with [`printable_json`].
-pub fn write_json(out: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
-    out.write_all((printable_json(&serde_json::to_string_pretty(value)?) + "\n").as_bytes())?;
-    out.flush()
-}
-
 /// JSON allows some characters that control a terminal or reorder text. Replaces them with equivalent `\u…`
 /// escapes.
 pub fn printable_json(text: &str) -> String {
@@ -255,15 +249,12 @@ mod tests {
 
         /// serde_json does not escape all the characters that can control a terminal.
         #[test]
-        fn json_is_one_document_that_ends_its_line() {
-            let mut out = Vec::new();
-
+        fn escaped_json_is_the_same_document_without_hidden_characters() {
             let document = serde_json::json!({ "id": "a\u{1b}[2J \u{9b}2J \u{61c}\u{202e}b \u{e0041}名" });
-            write_json(&mut out, &document).unwrap();
 
-            let text = String::from_utf8(out).unwrap();
-            assert!(text.ends_with("}\n"));
-            assert_eq!(text.chars().filter(|character| is_hidden(*character)).collect::<String>(), "\n\n\n");
+            let text = printable_json(&serde_json::to_string_pretty(&document).unwrap());
+
+            assert_eq!(text.chars().filter(|character| is_hidden(*character)).collect::<String>(), "\n\n");
             assert!(text.contains("\\u009b") && text.contains('名'), "{text}");
             assert_eq!(serde_json::from_str::<serde_json::Value>(&text).unwrap(), document);
         }

@@ -33,9 +33,6 @@ use futures_util::future::join_all;
 use crate::owner::Owner;
 use crate::trace::report::Reason;
 
-/// The default timeout for one query in an interactive command.
-pub const TIMEOUT: Duration = lookup::DEFAULT_TIMEOUT;
-
 pub type Answer<T> = Result<T, QueryError>;
 
 /// Why a query to a database or broker failed.

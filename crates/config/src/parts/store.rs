@@ -2,7 +2,7 @@
 //!
 //! There are four ways to open an outbox:
 //!
-//! - `open_relayed` and `Store::outboxes`: for the relay, which claims and settles rows.
+//! - `open_relayed`: for the relay, which claims and settles rows.
 //! - `Store::outbox`: for operator commands, which inspect and repair rows.
 //! - `outbox_to_look`: for commands that only read. It needs no `Store`, and so no other database.
 //! - `outbox_as_relayed`: for `consign sql`, which prints the statements that the relay would run.

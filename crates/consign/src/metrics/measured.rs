@@ -43,18 +43,9 @@ const REJECTED: usize = 2;
 const REFUSED: usize = 3;
 const UNKNOWN: usize = 4;
 
-/// Wraps the store and destinations of the relay for `outbox`, so that they record metrics in `registry`.
-pub fn measured<S, D>(
-    registry: &Registry,
-    outbox: &str,
-    store: Arc<S>,
-    destinations: &BTreeMap<DestinationName, Arc<D>>,
-) -> (MeasuredStore<S>, BTreeMap<DestinationName, Arc<MeasuredDestination<D>>>) {
-    measured_with_routes(registry, outbox, store, destinations, &RouteTable::default())
-}
-
-/// Like [`measured`], but an event that needs no subscriber does not count as unroutable, which would raise an alert.
-pub(crate) fn measured_with_routes<S, D>(
+/// Wraps the store and destinations of the relay for `outbox`, so that they record metrics in `registry`. An event
+/// that needs no subscriber does not count as unroutable, which would raise an alert.
+pub(crate) fn measured<S, D>(
     registry: &Registry,
     outbox: &str,
     store: Arc<S>,

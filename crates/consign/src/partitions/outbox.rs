@@ -125,18 +125,9 @@ impl<D: Backend> RelayOutbox<D> {
         Ok(faults)
     }
 
-    /// Reports the rows that the relay skips or cannot see to `status` and `doctor` until shutdown. `home` is the
-    /// database that has the table `consign_process`.
-    pub async fn report_problems(&self, home: Database, stop: Shutdown) {
-        let home = &home;
-        let write = |reporter: String, problem, duration| async move {
-            home.report_problem(&reporter, &problem, duration).await
-        };
-        self.report_problems_with(write, stop).await;
-    }
-
-    /// Like [`Self::report_problems`]. `write` stores a problem; see [`problems::report`].
-    pub(crate) async fn report_problems_with<F>(
+    /// Reports the rows that the relay skips or cannot see to `status` and `doctor` until shutdown. `write` stores a
+    /// problem; see [`problems::report`].
+    pub(crate) async fn report_problems<F>(
         &self,
         write: impl Fn(String, Problem, Duration) -> F,
         stop: Shutdown,

@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
+use consign_config::Config;
 use consign_config::parts::store::connect::has_shards;
 use consign_config::parts::store::for_each_outbox;
 use consign_config::parts::{Store, missing_schema};
-use consign_config::{Config, ConsumerConfig};
 use consign_store::destination::DestinationFilter;
 use consign_store::record::DeadFilter;
 
@@ -270,12 +270,6 @@ impl Filters {
     /// Returns the dead-letter queues of the selected consumers. No other filter applies to a queue.
     pub fn queues<'c>(&self, config: &'c Config) -> Vec<DeadQueue<'c>> {
         dead_queues(config).filter(|queue| self.includes(queue.consumer.consumer.name())).collect()
-    }
-
-    /// Returns the external consumer that `--consumer` names.
-    pub fn external<'c>(&self, config: &'c Config) -> Option<&'c ConsumerConfig> {
-        let name = self.consumer.as_deref()?;
-        config.consumers.iter().find(|it| it.is_external() && it.consumer.name() == name)
     }
 
     /// Returns whether a filter needs the content or the age of each dead letter.

@@ -7,59 +7,12 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_store::mapping::Identifier;
 use futures_util::StreamExt;
-use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 
 use super::{Store, debezium, effects, outbox_mapping, relay_options};
 use crate::{Config, OutboxConfig};
 
 impl Store {
-    /// Opens every outbox for the relay and queries each once, so that a wrong schema fails at startup.
-    ///
-    /// Fails if all outbox databases are unavailable. Otherwise the unavailable ones are relayed once they
-    /// recover.
-    pub async fn outboxes(&self, config: &Config) -> anyhow::Result<Vec<(String, RelayOutbox)>> {
-        let checks = config.outboxes.iter().map(async |outbox| {
-            let opened = open_relayed(self, config, outbox)?;
-            let checked = check_relayed(config, outbox, opened.clone()).await;
-            anyhow::Ok((&outbox.name, opened, checked))
-        });
-
-        let mut outboxes = Vec::new();
-        let mut unavailable = Vec::new();
-        for checked in join_all(checks).await {
-            let (name, opened, checked) = checked?;
-            let opened = match checked {
-                Ok(opened) => opened,
-                Err(error)
-                    if matches!(
-                        error.downcast_ref(),
-                        Some(StoreError::Unavailable(_) | StoreError::Contended(_))
-                    ) =>
-                {
-                    unavailable.push((name, error));
-                    opened
-                }
-                Err(error) => return Err(error).with_context(|| format!("outbox {name:?}")),
-            };
-            outboxes.push((name.clone(), opened));
-        }
-
-        if unavailable.len() == outboxes.len()
-            && let Some((outbox, error)) = unavailable.pop()
-        {
-            return Err(error).with_context(|| format!("outbox {outbox:?}"));
-        }
-        for (outbox, error) in unavailable {
-            tracing::warn!(
-                outbox, %error,
-                "the outbox's database is unavailable; its events will wait while the other outboxes are \
-                 relayed"
-            );
-        }
-        Ok(outboxes)
-    }
-
     /// Fails if an HTTP API can use the consumers' tables in the database of `[store]`. Of several outboxes, this covers
     /// only the one that stores pushes, because [`check_relayed`] stops each of the others alone.
     pub async fn reject_open_inbox(&self, config: &Config) -> Result<(), StoreError> {

@@ -28,7 +28,7 @@ use super::{Monitor, RelayMode, RelayOptions};
 use crate::adapters::AnyDestination;
 use crate::clock::ProcessClock;
 use crate::group::{RelayGroup, RelayMember, shard_subject};
-use crate::metrics::measured::measured_with_routes;
+use crate::metrics::measured::measured;
 use crate::partitions::{self, RelayOutbox};
 use crate::pause::Pauses;
 use crate::problems::outage::OutageWatch;
@@ -120,7 +120,7 @@ impl<B: Backend> RelaySpec<B> {
         let has_leases = !matches!(self.outbox, RelayOutbox::Competing(_));
         let lease = has_leases.then_some(self.options.partition_lease);
         let member = RelayMember::new(self.group, name.clone(), self.wakeup.clone());
-        let (store, destinations) = measured_with_routes(
+        let (store, destinations) = measured(
             monitor.registry(),
             &name,
             Arc::new(WatchedOutbox::new(self.outbox, stalls, member)),
@@ -246,7 +246,7 @@ impl<B: Backend> RelaySpec<B> {
             tokio::join!(
                 join_all(destinations.clone().into_iter().map(report)),
                 outbox.report_faults(&name, shutdown.clone()),
-                outbox.report_problems_with(write, shutdown.clone()),
+                outbox.report_problems(write, shutdown.clone()),
                 crate::problems::report(current_problems, write, shutdown.clone()),
                 comparing_pending,
                 watching_outages

@@ -58,11 +58,6 @@ pub struct Order {
     pub destined: Destined,
 }
 
-/// Copies the settlements of a batch, in order.
-pub fn orders(batch: &SettleBatch) -> Vec<Order> {
-    BatchSelection::from(batch).orders()
-}
-
 /// Some or all of the settlements of a [`SettleBatch`].
 pub(crate) struct BatchSelection<'b> {
     pub(crate) settlements: Vec<&'b Settlement>,
