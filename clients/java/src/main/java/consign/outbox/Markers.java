@@ -193,11 +193,12 @@ final class Markers {
         boolean isMysql = Dialect.of(connection) == Dialect.MYSQL;
         // IGNORE hides only a duplicate, because the table has just accepted these values.
         String insert = isMysql ? "INSERT IGNORE " + INTO_COPY : "INSERT " + INTO_COPY + " ON CONFLICT DO NOTHING";
-        if (store.update(connection, insert, marker.otherName(), marker.otherKey(), marker.eventId(), fingerprint) == 1) {
+        String key = marker.otherKey();
+        if (store.update(connection, insert, marker.otherName(), key, marker.eventId(), fingerprint) == 1) {
             return List.of();
         }
         String lock = isMysql && mayLock ? " LOCK IN SHARE MODE" : "";
-        return store.query(connection, SELECT_OTHER + lock, marker.otherName(), marker.otherKey());
+        return store.query(connection, SELECT_OTHER + lock, marker.otherName(), key);
     }
 
     /** Returns false if the marker exists. */
