@@ -140,6 +140,13 @@ def test_consigns_own_marker_does_not_hide_a_pushed_message(service: Service) ->
         assert (service.stored(order), rows(service, order)[""]) == (ONCE, "other")
 
 
+def test_own_loop_takes_a_key_of_consigns_consumer_for_a_duplicate(service: Service) -> None:
+    order = Order()
+    service.database.execute(insert(service, order, "", "content:" + "0" * 56, version="1"))
+
+    assert (deliver(service, "handle", order), service.stored(order)[0]) == ("ack", 0)
+
+
 def test_push_from_a_queue_writes_nothing_under_the_name_of_consigns_consumer(service: Service) -> None:
     order = Order()
     headers = service.sign(encode(order), forwarded=FROM_QUEUE) | {"Idempotency-Key": "not signed"}

@@ -146,7 +146,9 @@ func withOutbox(fingerprint, outbox string) string {
 func isSameOperation(fingerprint, stored string) bool {
 	content, outbox, _ := strings.Cut(fingerprint, "@")
 	storedContent, storedOutbox, _ := strings.Cut(stored, "@")
-	hasSameContent := content == "" || storedContent == "" || contentPart(content) == contentPart(storedContent)
+	// The default fingerprint of consign's own consumers has a prefix, and also covers the type.
+	isComparable := content != "" && storedContent != "" && !strings.HasPrefix(storedContent, "content:")
+	hasSameContent := !isComparable || contentPart(content) == contentPart(storedContent)
 	return hasSameContent && (outbox == "" || storedOutbox == "" || outbox == storedOutbox)
 }
 

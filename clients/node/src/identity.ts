@@ -135,8 +135,10 @@ export function withOutbox(fingerprint: string | null, outbox: string | undefine
 export function isSameOperation(fingerprint: string | null, stored: string | null): boolean {
   const [content = "", outbox] = (fingerprint ?? "").split("@");
   const [storedContent = "", storedOutbox] = (stored ?? "").split("@");
+  // The default fingerprint of consign's own consumers has a prefix, and also covers the type.
+  const isComparable = content && storedContent && !storedContent.startsWith("content:");
   const hasSameContent =
-    !content || !storedContent || content.slice(0, CONTENT_DIGITS) === storedContent.slice(0, CONTENT_DIGITS);
+    !isComparable || content.slice(0, CONTENT_DIGITS) === storedContent.slice(0, CONTENT_DIGITS);
   return hasSameContent && (!outbox || !storedOutbox || outbox === storedOutbox);
 }
 

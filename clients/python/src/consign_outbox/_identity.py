@@ -12,6 +12,8 @@ KEY_CHARACTERS_MAX = 128
 DEPTH_MAX = 128
 _CONTENT_DIGITS = 48
 _OUTBOX_DIGITS = 15
+# Starts the default fingerprint of consign's own consumers, which also covers the type.
+_OTHER_KIND = "content:"
 DIGITS_MAX = 1000
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_]*"
@@ -104,10 +106,8 @@ def is_same_operation(fingerprint: str | None, stored: str | None) -> bool:
     """Compares the content if both have a fingerprint of it, and the outboxes if both are known."""
     content, _, outbox = (fingerprint or "").partition("@")
     stored_content, _, stored_outbox = (stored or "").partition("@")
-    has_same_content = not stored_content or content[:_CONTENT_DIGITS] in (
-        "",
-        stored_content[:_CONTENT_DIGITS],
-    )
+    is_comparable = content and stored_content and not stored_content.startswith(_OTHER_KIND)
+    has_same_content = not is_comparable or content[:_CONTENT_DIGITS] == stored_content[:_CONTENT_DIGITS]
     return has_same_content and (not outbox or stored_outbox in ("", outbox))
 
 

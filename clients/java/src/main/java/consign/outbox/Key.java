@@ -124,8 +124,10 @@ public final class Key {
 
     /** Compares the content if both have a fingerprint of it, and the outboxes if both are known. */
     static boolean isSameOperation(String own, String stored) {
-        boolean hasSameContent = contentPart(own).isEmpty() || contentPart(stored).isEmpty()
-            || contentPart(own).equals(contentPart(stored));
+        // The default fingerprint of consign's own consumers has a prefix, and also covers the type.
+        boolean isComparable =
+            !contentPart(own).isEmpty() && !contentPart(stored).isEmpty() && !stored.startsWith("content:");
+        boolean hasSameContent = !isComparable || contentPart(own).equals(contentPart(stored));
         return hasSameContent
             && (outboxPart(own).isEmpty() || outboxPart(stored).isEmpty()
                 || outboxPart(own).equals(outboxPart(stored)));
