@@ -129,7 +129,7 @@ enum Command {
     Replay(command::replay::Arguments),
     /// Dead-letter messages that hold up their consumer, or move a Kafka group past lost records.
     Skip(command::skip::Arguments),
-    /// Confirm that a consumer's new name or key is intended.
+    /// Confirm that a change to a consumer's name, key or push_to is intended.
     Confirm(command::confirm::Arguments),
     /// Delete old sent events and deduplication records in small batches.
     Purge(command::purge::Arguments),

@@ -158,6 +158,11 @@ impl Config {
     /// Returns the outbox that stores pushed messages, if a consumer has `push_to`.
     pub fn push_outbox(&self) -> Option<&OutboxConfig> {
         self.consumers.iter().find_map(ConsumerConfig::push_to)?;
+        self.outbox_for_pushes()
+    }
+
+    /// Returns the outbox that would store pushed messages, even if no consumer has `push_to`.
+    pub fn outbox_for_pushes(&self) -> Option<&OutboxConfig> {
         let named = self.inbox.push_outbox.as_ref();
         let mut in_home = self.outboxes.iter().filter(|outbox| outbox.database.is_none());
         in_home.find(|outbox| named.is_none_or(|name| *name == outbox.name))

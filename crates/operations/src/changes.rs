@@ -3,6 +3,7 @@
 //! - `history` remembers the name and the key of each queue's consumers. Markers are found by both, so after a change to
 //!   either, a consumer no longer recognizes the events that it has applied.
 //! - `handler_moves` finds the push handlers that have moved behind a queue or away from it, with the same result.
+//! - `left_pushes` finds the pushes of a consumer that no longer has `push_to`, whose markers prove no effect.
 //! - `outbox_names` remembers the name of each outbox, on which the ids of its direct pushes depend.
 //! - `crossing` tells a replay or a repair which events those are.
 //! - `routes` finds a route that takes an event type from a queue.
@@ -27,6 +28,7 @@ use crate::reconcile::continuous::queue::QueueReader;
 pub mod crossing;
 mod handler_moves;
 mod history;
+pub mod left_pushes;
 mod outbox_names;
 pub mod routes;
 
@@ -101,6 +103,7 @@ pub async fn confirm_changes(
     consumer: &str,
     audit: &Audit,
 ) -> anyhow::Result<Vec<String>> {
+    let discarded = left_pushes::discard_left_pushes(config, store, consumer, audit).await?;
     let inbox = store.inbox(config)?;
     let consumers = ConsumerIdentity::of_consumers(config);
     loop {
@@ -121,6 +124,7 @@ pub async fn confirm_changes(
         confirmed.dedup();
         let action = Some((audit, "change_confirm", consumer));
         if confirmed.is_empty() || entry.replace(&store.home, &history.to_json(), action).await? {
+            confirmed.extend(discarded);
             return Ok(confirmed);
         }
     }

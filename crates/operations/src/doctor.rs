@@ -11,6 +11,7 @@ use consign_store::inbox::cutoff::future_cutoff_findings;
 use consign_store::inbox::unfilled::unfilled_column_findings;
 
 use crate::changes::consumer_changes;
+use crate::changes::left_pushes::left_push_findings;
 use crate::changes::routes::{diverted_applied_types, diverted_declared_types};
 use crate::problems::RuntimeProblem;
 use crate::problems::waiting::{stuck_events, stuck_messages};
@@ -45,10 +46,12 @@ async fn consumer_findings(config: &Config, store: &Store) -> anyhow::Result<Vec
     }
     if config.consumes() {
         findings.extend(ignore_reported_errors(consumer_changes(config, &store.inbox(config)?).await)?);
-        findings.extend(match diverted_applied_types(config, store).await {
-            Ok(found) => found,
-            Err(error) => ignore_reported_errors(Err(error.downcast()?))?,
-        });
+        for found in [diverted_applied_types(config, store).await, left_push_findings(config, store).await] {
+            findings.extend(match found {
+                Ok(found) => found,
+                Err(error) => ignore_reported_errors(Err(error.downcast()?))?,
+            });
+        }
         let parked = ignore_reported_errors(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
         // The store's own findings cover the messages that failed while no other succeeded.
         let groups = parked.shown().iter().filter(|group| group.cause != Cause::Held);

@@ -7,7 +7,7 @@
 //! - Messages that are not applied: `parking` stores retries, and `record` conflicts and dead letters.
 //!   `message_row` finds a message's row.
 //! - Retention: `purge` deletes markers, and `cutoff` stops the messages that are older than a purge.
-//! - Operators: `conflict`, `dead`, `held`, `names`, `skip` and `trace`.
+//! - Operators: `conflict`, `dead`, `failed_push`, `held`, `names`, `skip` and `trace`.
 //! - Checks of a config against the tables: `check`, `content`, `demand`, `findings` and `unfilled`.
 
 use std::collections::BTreeSet;
@@ -39,6 +39,7 @@ pub mod content;
 pub mod cutoff;
 mod dead;
 pub mod demand;
+pub mod failed_push;
 pub(crate) mod findings;
 pub(crate) mod handler_error;
 pub(crate) mod held;

@@ -1,4 +1,4 @@
-//! `consign confirm`: allows a consumer to run with a new name or key.
+//! `consign confirm`: allows a consumer to run with a new name or key, or without its earlier `push_to`.
 //!
 //! Markers are stored by consumer name and business key. After a change of either, the consumer would apply an old
 //! event again, so it does not start until an operator confirms that the change is intended.
@@ -14,7 +14,9 @@ use crate::actor::ActorArguments;
 #[command(
     after_help = "Examples:\n  consign confirm --consumer points --note TICKET-812\n\nRun this command with the \
          new config, before you deploy it: a consumer does not start with a new name or key until then. The consumer still does not \
-         recognize the events from before the change, so their replay still needs --force."
+         recognize the events from before the change, so their replay still needs --force.\n\nIf the consumer no longer \
+         has push_to, this command discards its pushes that have not succeeded, and deletes their markers, so that a replay \
+         takes effect."
 )]
 pub struct Arguments {
     #[command(flatten)]

@@ -12,6 +12,7 @@ mod effects;
 mod external_queues;
 mod failed_lookups;
 mod handler_markers;
+mod left_pushes;
 mod long_handlers;
 mod marker_columns;
 mod other_databases;

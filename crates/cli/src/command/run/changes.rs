@@ -1,4 +1,4 @@
-//! Refuses a consumer whose new name or key is not confirmed, records the others, and logs the config changes that
+//! Refuses a consumer whose change is not confirmed, records the others, and logs the config changes that
 //! endanger events.
 //!
 //! A consumer with a new name or business key no longer finds its old markers, so it could apply an event twice. A
@@ -14,6 +14,7 @@ use consign_config::Config;
 use consign_config::parts::Store;
 use consign_config::parts::store::connect::with_outboxes_of;
 use consign_core::ports::StoreError;
+use consign_operations::changes::left_pushes::left_push_findings;
 use consign_operations::changes::routes::{diverted_applied_types, diverted_declared_types};
 use consign_operations::changes::{
     changes_before_start, consumer_changes, record_consumers, record_outboxes,
@@ -28,13 +29,15 @@ use crate::reload::Reloads;
 
 /// The consumers start after this time even if the database has not recorded them yet.
 const RECORD_WAIT: Duration = Duration::from_secs(15);
+/// A locked outbox must not keep the consumers from starting.
+const OUTBOX_WAIT: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Fails with a usage error if a consumer would start with a new name or key that no operator has confirmed. Waits for an
-/// unavailable database.
+/// Fails with a usage error if a consumer would start with a new name or key that no operator has confirmed, or would
+/// leave pushes behind. Waits for an unavailable database.
 pub(super) async fn refuse_unconfirmed(config: &Config, store: &Store) -> anyhow::Result<()> {
     let inbox = store.inbox(config)?;
-    let changes = loop {
+    let mut changes = loop {
         match changes_before_start(config, &inbox).await {
             Ok(changes) => break changes,
             Err(StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::CommitUnknown(_)) => {
@@ -44,6 +47,12 @@ pub(super) async fn refuse_unconfirmed(config: &Config, store: &Store) -> anyhow
             Err(StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_)) => return Ok(()),
         }
     };
+    // `doctor` repeats this check, and `status` shows such pushes as stuck or dead.
+    match tokio::time::timeout(OUTBOX_WAIT, Box::pin(left_push_findings(config, store))).await {
+        Ok(Ok(findings)) => changes.extend(findings),
+        Ok(Err(error)) => tracing::debug!(%error, "cannot look for pushes that a consumer has left behind"),
+        Err(_) => tracing::debug!("the search for pushes that a consumer has left behind timed out"),
+    }
     let lines: Vec<String> =
         changes.iter().map(|change| format!("{}: {}", change.text, change.fix)).collect();
     if lines.is_empty() { Ok(()) } else { Err(usage(lines.join("\n"))) }
