@@ -116,7 +116,7 @@ fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
 }
 
 /// Returns the scan of the consumer's markers. Its columns are the consumer name, the business key, the event
-/// id and the fingerprint if the table has them, and then the compared values. Markers from before `since` need no
+/// id, the comparison version and the fingerprint if they are needed, and then the compared values. Markers from before `since` need no
 /// event, because they may have an earlier key.
 async fn marker_scan(receiver: &Receiver, window: AgeWindow, since: Option<i64>) -> anyhow::Result<Segment> {
     let inbox = receiver.inbox.clone()?;
@@ -130,6 +130,9 @@ async fn marker_scan(receiver: &Receiver, window: AgeWindow, since: Option<i64>)
     let has_event_id = inbox.keeps("event_id").await?;
     let mut columns = vec![actual("consumer_name"), actual("business_key")];
     columns.extend(has_event_id.then(|| actual("event_id")));
+    // A client package's `handle` and `once` write their markers under the name of the consumer that pushes to it.
+    let shares_name = receiver.consumer.push_to().is_some() && inbox.keeps("comparison_version").await?;
+    columns.extend(shares_name.then(|| actual("comparison_version")));
     let compared = match receiver.consumer.consumer.comparison() {
         DeclaredComparison::Columns(compared) => Some(compared),
         DeclaredComparison::Fingerprint(_) => None,
@@ -156,11 +159,12 @@ async fn marker_scan(receiver: &Receiver, window: AgeWindow, since: Option<i64>)
         let parts = [cells.next()?];
         let event_id = if has_event_id { cells.next() } else { None };
         let event_id = event_id.as_ref().and_then(Cell::text).filter(|id| !id.is_empty());
+        let is_of_package = shares_name && matches!(cells.next()?.text(), None | Some("0"));
         let fingerprint = if reads_fingerprint { cells.next() } else { None };
 
         let text = key::text(&parts[0]).to_owned();
         // A derived key contains a RocketMQ message id, which cannot be traced back to its event.
-        let needs_no_event = age > Some(age_max) || receiver.is_derived_key(&text);
+        let needs_no_event = is_of_package || age > Some(age_max) || receiver.is_derived_key(&text);
         // `Err` describes a flawed marker, and so equals no event's value.
         let (key, value) = match key::flaw(&parts) {
             Some(flaw) => (

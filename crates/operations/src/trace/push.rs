@@ -41,17 +41,25 @@ pub async fn report(
         }
         _ => return false,
     };
-    let here = (Handoff::Effect, receiver.name.as_str());
     let key = &operation.key;
+    let state = match &sender.store {
+        Ok(outbox) => query(read_state(outbox, id)).await,
+        Err(failure) => Err(failure.clone()),
+    };
+    // The service's own loop has applied the key, so the consumer found a duplicate, and stored no push.
+    if matches!(state, Ok(None))
+        && found.marker.as_ref().is_some_and(|marker| marker.comparison_version.unwrap_or(0) == 0)
+        && handler.key(key).await.is_ok_and(|records| records.traced.applied)
+    {
+        return false;
+    }
+
+    let here = (Handoff::Effect, receiver.name.as_str());
     let stored = format!("{duplicate}{key} was stored as event {id}, which a relay pushes to {destination}");
     lines.fact(here, Evidence::Recorded, found.applied_at.as_ref(), stored);
     lines.link_event(first);
     lines.link_event(Some(id));
 
-    let state = match &sender.store {
-        Ok(outbox) => query(read_state(outbox, id)).await,
-        Err(failure) => Err(failure.clone()),
-    };
     let webhook_id = match &state {
         Ok(Some(push)) => push.webhook_id.clone(),
         Ok(None) | Err(_) => key_of(&EventId::stored(id)),

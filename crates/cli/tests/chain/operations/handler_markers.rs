@@ -101,3 +101,23 @@ async fn a_consumer_with_its_own_table_is_traced_in_that_table() {
     deployment.run("INSERT INTO done VALUES ('e-1')").await;
     trace().assert_stdout(0, &["done, applied by billing"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_that_the_services_own_loop_has_applied_need_no_push_and_no_event() {
+    let handler = Handler::start().await;
+    let deployment = pushing(Database::Sqlite, &handler, "").await;
+    deployment
+        .run(
+            "INSERT INTO consumed_operation (consumer_name, business_key, event_id, comparison_version)
+             VALUES ('billing', 'e-1', 'e-1', NULL), ('billing:pushed', 'e-1', 'e-1', 0),
+                 ('billing', 'once:1', NULL, NULL), ('billing:pushed', 'once:1', NULL, 0)",
+        )
+        .await;
+    deployment.insert_event("e-1", "Billed", "{}").await;
+
+    run_command(&["run", "--until-idle"], &deployment.config).assert_success();
+
+    assert_eq!(handler.exchanges().len(), 0);
+    run_trace(&["e-1"], &deployment.config).assert_stdout(0, &["e-1 was applied by this event"]);
+    run_command(&RECONCILE, &deployment.config).assert_success();
+}

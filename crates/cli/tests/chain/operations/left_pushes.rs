@@ -39,7 +39,8 @@ async fn failed_pushes_are_applied_once_by_the_new_statements(database: Database
     deployment.run("CREATE TABLE invoice (event_id TEXT)").await;
     run_command(&["run", "--until-idle"], config).assert_stderr(2, &["no longer has push_to"]);
 
-    run_command(&["confirm", "--consumer", "billing"], config).assert_stdout(0, &["discarded 3 pushed messages"]);
+    run_command(&["confirm", "--consumer", "billing"], config)
+        .assert_stdout(0, &["discarded 3 pushed messages"]);
     for id in ["sent", "dead", "applied", "waiting"] {
         run_command(&["replay", "--id", id], config).assert_success();
     }
