@@ -25,6 +25,16 @@ pub fn content_part(fingerprint: &str) -> &str {
     fingerprint.get(..CONTENT_DIGITS).unwrap_or(fingerprint)
 }
 
+/// Returns the part of a fingerprint that names an outbox.
+pub fn outbox_part(fingerprint: &str) -> Option<&str> {
+    Some(fingerprint.split_once(BEFORE_OUTBOX)?.1)
+}
+
+/// Returns the [`outbox_part`] of the markers for the events of this outbox.
+pub fn outbox_hash(name: &str) -> String {
+    hex::encode(Sha256::digest(name))[..OUTBOX_DIGITS].to_owned()
+}
+
 /// One business operation of one consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
@@ -182,7 +192,7 @@ impl Operation {
     }
 
     fn outbox_hash(&self) -> Option<String> {
-        self.outbox.as_ref().map(|name| hex::encode(Sha256::digest(name))[..OUTBOX_DIGITS].to_owned())
+        self.outbox.as_deref().map(outbox_hash)
     }
 
     /// Returns the distinct marker columns of all comparison versions.
@@ -217,7 +227,7 @@ fn with_outbox(outbox: &str, compared: &str) -> String {
 
 impl StoredMarker {
     fn outbox_hash(&self) -> Option<&str> {
-        Some(self.fingerprint.as_deref()?.split_once(BEFORE_OUTBOX)?.1)
+        outbox_part(self.fingerprint.as_deref()?)
     }
 
     fn has_content(&self) -> bool {

@@ -79,7 +79,7 @@ fn colliding_ids_finding(config: &Config) -> Option<Finding> {
         "config",
         format!(
             "outboxes {first:?} and {second:?}{others} have no id_prefix: if both use an event id, a consumer that \
-             deduplicates by id applies only one of the two events"
+             deduplicates by id reports the second event as a conflict, or skips it"
         ),
         "give each [[outbox]] its own id_prefix while no event is pending, or write id_prefix = \"\" if its ids are \
          unique anyway, as random UUIDs are",

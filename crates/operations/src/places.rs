@@ -22,7 +22,7 @@ use consign_config::{
 use consign_core::declared::MessageFormat;
 use consign_core::delivery::{Message, Position};
 use consign_core::event::Event;
-use consign_core::operation::{Comparison, Operation};
+use consign_core::operation::{Comparison, Operation, StoredMarker, outbox_hash, outbox_part};
 use consign_core::ports::StoreError;
 use consign_socket::lookup;
 use consign_store::inbox::trace::{KeyRecords, read_key};
@@ -93,6 +93,22 @@ pub(crate) struct HandlerInbox {
 }
 
 impl Sender {
+    /// Returns whether the marker is for an event of another outbox of the same config. An unknown outbox does not count,
+    /// because it may be this one under an earlier name.
+    pub fn is_marker_of_sibling(&self, marker: &StoredMarker) -> bool {
+        let Some(hash) = marker.fingerprint.as_deref().and_then(outbox_part) else { return false };
+        hash != outbox_hash(&self.outbox.name)
+            && self.config.outboxes.iter().any(|it| outbox_hash(&it.name) == hash)
+    }
+
+    /// Removes the marker of another outbox's event. A consumer that consign runs records a conflict when it meets such a
+    /// marker, so without that record, it has not processed this outbox's message.
+    pub fn hide_marker_of_sibling(&self, receiver: &Receiver, found: &mut TracedDelivery) {
+        if !receiver.consumer.is_external() && found.conflict.is_none() {
+            found.marker.take_if(|marker| self.is_marker_of_sibling(marker));
+        }
+    }
+
     /// Returns the event's id without its prefix, if that is a number.
     pub fn serial_of(&self, event: &Event) -> Option<i64> {
         event.id.as_str().strip_prefix(self.outbox.ids.prefix.as_deref().unwrap_or_default())?.parse().ok()

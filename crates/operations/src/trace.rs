@@ -336,7 +336,10 @@ async fn trace_consumer(
         return (report, None);
     }
 
-    let answer = receiver.delivery_under_either_id(&message, operation.as_ref().ok()).await;
+    let mut answer = receiver.delivery_under_either_id(&message, operation.as_ref().ok()).await;
+    if let Ok(found) = &mut answer {
+        sender.hide_marker_of_sibling(receiver, found);
+    }
     // A conflict that an operator has reprocessed was pushed under an id of its own.
     let conflict = answer.as_ref().ok().and_then(|found| found.conflict.as_ref());
     if conflict.is_some_and(|conflict| conflict.resolution.as_deref() == Some("reprocessed")) {

@@ -13,7 +13,7 @@
 //! events as it would, and the second is for [`SupersededFilter`], which drops the events that Kafka's log
 //! compaction may have deleted.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use anyhow::Context;
 use consign_broker::admin::Lookup;
 use consign_broker::embedded::Look;
 use consign_core::declared::DeclaredComparison;
-use consign_core::operation::{Comparison, Operation, StoredMarker, content_part};
+use consign_core::operation::{Comparison, Operation, StoredMarker, content_part, outbox_hash, outbox_part};
 use consign_core::value::Value;
 use consign_socket::lookup;
 use consign_store::inbox::trace::is_provisional;
@@ -79,7 +79,8 @@ pub async fn check(
     let grace = run.options.grace;
     // A retention of zero excuses every marker without an event.
     let kept = if has_other_producers { Some(Duration::ZERO) } else { events_kept(&senders) };
-    let markers = marker_scan(receiver, AgeWindow { grace, kept }, scope.since).await;
+    let outboxes = senders.iter().map(|(_, sender)| outbox_hash(&sender.outbox.name)).collect();
+    let markers = marker_scan(receiver, AgeWindow { grace, kept }, scope.since, outboxes).await;
     let markers = [markers.map_err(|error| recipient.owner.error(error))?];
     let window = AgeWindow { grace, kept: receiver.config.inbox.retention };
     let events: Vec<Segment> = senders
@@ -118,7 +119,14 @@ fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
 /// Returns the scan of the consumer's markers. Its columns are the consumer name, the business key, the event
 /// id, the comparison version and the fingerprint if they are needed, and then the compared values. Markers from before `since` need no
 /// event, because they may have an earlier key.
-async fn marker_scan(receiver: &Receiver, window: AgeWindow, since: Option<i64>) -> anyhow::Result<Segment> {
+///
+/// An entry's `parts` has the hash of the marker's outbox, if that is one of `outboxes`.
+async fn marker_scan(
+    receiver: &Receiver,
+    window: AgeWindow,
+    since: Option<i64>,
+    outboxes: HashSet<String>,
+) -> anyhow::Result<Segment> {
     let inbox = receiver.inbox.clone()?;
     let age_max = match since.and_then(|micros| u64::try_from(micros).ok()) {
         Some(micros) => database_time(inbox.database()).await?.saturating_sub(Duration::from_micros(micros)),
@@ -162,6 +170,9 @@ async fn marker_scan(receiver: &Receiver, window: AgeWindow, since: Option<i64>)
         let is_of_package = shares_name && matches!(cells.next()?.text(), None | Some("0"));
         let fingerprint = if reads_fingerprint { cells.next() } else { None };
 
+        let outbox = fingerprint.as_ref().and_then(Cell::text).and_then(outbox_part);
+        let outbox = outbox.filter(|hash| outboxes.contains(*hash)).map(|hash| Cell::Text(hash.into()));
+
         let text = key::text(&parts[0]).to_owned();
         // A derived key contains a RocketMQ message id, which cannot be traced back to its event.
         let needs_no_event = is_of_package || age > Some(age_max) || receiver.is_derived_key(&text);
@@ -184,7 +195,7 @@ async fn marker_scan(receiver: &Receiver, window: AgeWindow, since: Option<i64>)
 
         let origin = event_id.map_or(Origin::Unknown, |id| Origin::Marker(id.to_owned()));
         let weight = if needs_no_event && value.is_ok() { Weight::Excused } else { window.weigh(age) };
-        Some(KeyEntry { key, parts: Vec::new(), value, weight, origin })
+        Some(KeyEntry { key, parts: outbox.into_iter().collect(), value, weight, origin })
     };
     Ok(Segment::Rows(table, Box::new(entry)))
 }
@@ -200,6 +211,7 @@ fn event_scan(
     let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
     let producer = Arc::clone(&sender.config);
     let outbox_name = sender.outbox.name.clone();
+    let hash = outbox_header(&producer, &outbox_name).map(|name| Cell::Text(outbox_hash(name)));
     let receiver = receiver.clone();
 
     let entry = move |OutboxRow { walked, .. }| {
@@ -225,7 +237,7 @@ fn event_scan(
             Err(_) => (key::unmatched(format!("(unreadable event {})", event.id), &outbox_index), Cell::Null),
         };
         let origin = Origin::Event(outbox_index, event.id.as_str().to_owned());
-        Some(KeyEntry { key, parts: Vec::new(), value: Ok(value), weight, origin })
+        Some(KeyEntry { key, parts: hash.iter().cloned().collect(), value: Ok(value), weight, origin })
     };
     Ok(Segment::Events(outbox, Arc::new(entry)))
 }
@@ -307,7 +319,9 @@ async fn compare(
             strictest_weight = strictest_weight.max(Some(event.weight));
             match &marker {
                 None if scope.missing => candidate(Kind::Missing, event)?,
-                Some(marker) if marker.value != event.value => candidate(Kind::Different, event)?,
+                Some(marker) if marker.value != event.value || are_of_two_outboxes(marker, &event) => {
+                    candidate(Kind::Different, event)?;
+                }
                 Some(_) | None => {}
             }
         }
@@ -323,6 +337,10 @@ async fn compare(
 
     candidates.finish()?;
     Ok(outcome)
+}
+
+fn are_of_two_outboxes(marker: &KeyEntry, event: &KeyEntry) -> bool {
+    marker.parts.first().zip(event.parts.first()).is_some_and(|(one, other)| one != other)
 }
 
 /// Looks up each candidate in both databases again, because they may have changed since the scan.
@@ -399,6 +417,9 @@ async fn verdicts_of(
             read.iter().map(|(message, operation)| (message, operation.as_ref().ok())).collect();
 
         let mut traced = receiver.inbox.clone()?.trace_all(receiver.consumer.consumer.name(), &asked).await?;
+        for found in &mut traced {
+            sender.hide_marker_of_sibling(receiver, found);
+        }
         let markers = asked.iter().zip(&mut traced);
         let markers = markers.filter_map(|((_, operation), found)| operation.zip(found.marker.as_mut()));
         reread_compared_columns(receiver, markers.collect()).await?;

@@ -281,6 +281,7 @@ impl Records {
                 message_id: recipient.message_id(sender, event),
                 record: Record::Unmatchable,
                 has_marker_without_id: false,
+                has_marker_of_sibling: false,
             })
             .collect();
 
@@ -371,8 +372,9 @@ impl Records {
         searches: Vec<&mut RecordSearch<'_>>,
         stored_as: impl Fn(&str) -> Option<String>,
     ) -> anyhow::Result<()> {
+        let searches = searches.into_iter().filter(|search| !search.has_marker_of_sibling);
         let (ids, searches): (Vec<_>, Vec<_>) =
-            searches.into_iter().filter_map(|search| Some((stored_as(&search.message_id)?, search))).unzip();
+            searches.filter_map(|search| Some((stored_as(&search.message_id)?, search))).unzip();
         let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
         let keys = self.keys_of_event_ids(&ids).await?;
         for (search, _) in searches.into_iter().zip(keys).filter(|(_, key)| key.is_some()) {
@@ -415,6 +417,8 @@ struct RecordSearch<'e> {
     record: Record,
     /// Whether the key has a record without an event id, which another event may therefore have written.
     has_marker_without_id: bool,
+    /// Whether the key has the marker of another outbox's event, which may have the same id.
+    has_marker_of_sibling: bool,
 }
 
 fn not_found_yet<'s, 'e>(searches: &'s mut [RecordSearch<'e>]) -> Vec<&'s mut RecordSearch<'e>> {
@@ -431,7 +435,8 @@ async fn read_all_ids(table: &TableWalk) -> Result<Option<KeysByEventId>, StoreE
     Ok((page.rows < UNINDEXED_MARKERS_MAX).then(|| ids.collect()))
 }
 
-/// Marks an event as `Failed` if its key has, or may have, another event's marker with different values.
+/// Marks an event as `Failed` if its key has, or may have, another event's marker with different values, or that of
+/// another outbox.
 async fn find_conflicts(
     receiver: &Receiver,
     sender: &Sender,
@@ -443,10 +448,16 @@ async fn find_conflicts(
         && (declared.uses_fingerprint() || !declared.compared_columns().is_empty());
     // Our own consumers record their conflicts, so they are spared a second read of every marker.
     let may_hide_conflicts = receiver.consumer.is_external() && compares_values;
+    let may_differ = |search: &RecordSearch<'_>| {
+        search.record == Record::Accounted || search.has_marker_without_id && may_hide_conflicts
+    };
+    let may_share_ids = outbox.is_some() && sender.outbox.ids.prefix.as_deref().is_none_or(str::is_empty);
+    let may_be_of_sibling = |search: &RecordSearch<'_>| {
+        search.record == Record::Applied
+            && (may_share_ids || outbox.is_some() && search.has_marker_without_id)
+    };
     let repeated: Vec<_> = (searches.iter_mut())
-        .filter(|search| {
-            search.record == Record::Accounted || search.has_marker_without_id && may_hide_conflicts
-        })
+        .filter(|search| may_differ(search) || may_be_of_sibling(search))
         .filter_map(|search| Some((receiver.read(search.event, outbox).1.ok()?, search)))
         .collect();
     if repeated.is_empty() {
@@ -457,7 +468,11 @@ async fn find_conflicts(
     let markers = receiver.inbox.clone()?.markers(&operations).await?;
     let mut conflicts = Vec::new();
     for ((operation, search), marker) in repeated.into_iter().zip(markers) {
-        if marker.is_some_and(|marker| matches!(operation.same_as(&marker), Ok(false))) {
+        let Some(marker) = marker else { continue };
+        search.has_marker_of_sibling = sender.is_marker_of_sibling(&marker);
+        if search.has_marker_of_sibling
+            || may_differ(search) && matches!(operation.same_as(&marker), Ok(false))
+        {
             search.record = Record::Failed;
             conflicts.push(search);
         }
@@ -485,8 +500,9 @@ async fn find_deliveries(
     let asked: Vec<_> = read.iter().map(|(message, operation)| (message, operation.as_ref().ok())).collect();
     let traced = receiver.inbox.clone()?.trace_all(receiver.consumer.consumer.name(), &asked).await?;
 
-    for ((search, (_, operation)), found) in searches.into_iter().zip(asked).zip(&traced) {
-        search.record = match state_of(found, operation, &search.message_id) {
+    for ((search, (_, operation)), mut found) in searches.into_iter().zip(asked).zip(traced) {
+        sender.hide_marker_of_sibling(receiver, &mut found);
+        search.record = match state_of(&found, operation, &search.message_id) {
             ConsumerState::Applied => Record::Applied,
             ConsumerState::Nowhere if operation.is_some() => Record::Absent,
             ConsumerState::Nowhere => Record::Unmatchable,

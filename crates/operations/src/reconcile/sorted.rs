@@ -21,14 +21,14 @@ use super::outcome::Origin;
 pub const PIECES_MAX: u32 = 200;
 
 /// Format version of the work folder. A run cannot resume from a different version.
-pub const FORMAT: u32 = 5;
+pub const FORMAT: u32 = 6;
 
 /// The key and value of one row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub struct KeyEntry {
     /// See [`super::key`].
     pub key: String,
-    /// The values that the key was built from, if its text is ambiguous.
+    /// The values that the key was built from, if its text is ambiguous. For a consumer, the hash of the outbox.
     pub parts: Vec<Cell>,
     /// `Err` says why the row cannot be compared.
     pub value: Result<Cell, String>,
