@@ -130,6 +130,9 @@ export class Inbox<Tx> {
 
   /** Registers the handler of one event type. */
   on<Payload = unknown>(type: string, options: HandlerOptions<Payload>, handler: Handler<Tx, Payload>): this {
+    if (typeof options !== "object" || typeof handler !== "function") {
+      throw new TypeError(`inbox.on needs options before the handler: write inbox.on("${type}", {}, handler)`);
+    }
     if (this.#handlers.has(type)) {
       throw new Error(`consumer "${this.name}" already has a handler for "${type}"`);
     }

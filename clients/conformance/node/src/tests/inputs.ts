@@ -38,6 +38,12 @@ export function testInputs<Tx>(fixture: Fixture<Tx>): void {
     ]);
   });
 
+  test("a handler without options is refused at its registration", () => {
+    const inbox = new Inbox("node", store) as unknown as { on(...values: unknown[]): unknown };
+
+    assert.throws(() => inbox.on("Sold", () => Promise.resolve()), /write inbox\.on\("Sold", \{\}, handler\)/);
+  });
+
   test("a handler gets an integer outside the safe range as a string", async () => {
     const cases: [string, unknown][] = [
       ["1541815603606036481", "1541815603606036481"],
