@@ -78,9 +78,9 @@ function describePool<Tx>(client: Client<Tx>): PoolDescription {
       throw cannotDerive("Knex has no fixed connection settings");
     if (DIALECTS[client.dialect] === "postgres") return postgresUrl(driver.Client, connectionSettings);
     if (!driver.ConnectionConfig) throw cannotDerive("the client of Knex is not mysql2");
-    // mysql2 changes its argument, and Knex hides the password from a spread.
+    // mysql2 adds the parameters of `uri` to its argument, and Knex hides the password from a spread.
     const copy = Object.defineProperties({}, Object.getOwnPropertyDescriptors(connectionSettings));
-    return mysqlUrl(new driver.ConnectionConfig(copy));
+    return mysqlUrl(new driver.ConnectionConfig(copy), copy);
   };
   return { size: client.pool?.max, url };
 }

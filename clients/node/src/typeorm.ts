@@ -4,7 +4,7 @@ import { requireLibrary, unsupportedDatabase } from "./libraries.js";
 import { OUTSIDE_WRITE } from "./outside.js";
 import { Scope } from "./scope.js";
 import { Store, type StoreOptions } from "./store.js";
-import { unknownPool } from "./worker/database-url.js";
+import { queryOf, unknownPool } from "./worker/database-url.js";
 import { describeMysqlPool } from "./worker/mysql-url.js";
 import { describePgPool } from "./worker/postgres-url.js";
 
@@ -75,7 +75,8 @@ export function typeormStore<Tx extends { queryRunner?: { isTransactionActive: b
     describePool() {
       const { master, pool } = source.driver;
       if (master) return describePgPool(master);
-      return pool ? describeMysqlPool(pool) : unknownPool("the data source is not initialized, or has replicas");
+      if (pool) return describeMysqlPool(pool, queryOf(Reflect.get(dataSource.options, "url")));
+      return unknownPool("the data source is not initialized, or has replicas");
     },
     guard(tx, guard) {
       const runner = runnerOf(tx);

@@ -90,6 +90,16 @@ def test_setting_that_consign_would_lose_asks_for_the_url(stub: Path, arguments:
         derive(stub, **arguments)
 
 
+def test_mistyped_tls_parameter_never_reaches_consign(stub: Path) -> None:
+    """The drivers refuse a parameter that they do not know."""
+    url = URL.update_query_dict({"sslMode": "require"})
+
+    with pytest.raises(Exception, match="sslMode"):
+        Inbox("billing", create_engine(url)).run_worker(binary=stub, until_idle=True)
+
+    assert not stub.with_suffix(".json").exists()
+
+
 @on_mysql
 def test_mysqls_schema_and_time_zone_are_kept(stub: Path) -> None:
     database, parameters, store = derive(

@@ -5,6 +5,11 @@ import { escape, stringify } from "node:querystring";
 import type { PoolDescription } from "../driver.js";
 import { INVALID_USAGE, WorkerError } from "./error.js";
 
+const TLS_NAME = /ssl|tls|cert|keystore|truststore|gssenc|channel_?binding/i;
+/** These parameters of libpq never turn TLS on. */
+const TLS_TUNING = /^(sslcompression|sslsni|sslcertmode|ssl_(min|max)_protocol_version)$/;
+const DEMANDS_NOTHING = /^(false|0|no|off|none|disabled?|prefer(red)?|allow|postgres)?$/i;
+
 export interface UrlParts {
   scheme: "postgres" | "mysql";
   host: string;
@@ -48,6 +53,26 @@ export function requireKnownTls(settings: object, known: readonly string[]): voi
   const names = Object.getOwnPropertyNames(settings);
   const other = names.find((name) => !known.includes(name) && Reflect.get(settings, name) !== undefined);
   if (other) throw cannotDerive(`a URL cannot hold the pool's TLS setting "${other}"`);
+}
+
+/** Returns the parameters of a URL's query. */
+export function queryOf(url: unknown): Record<string, string> {
+  return Object.fromEntries(new URLSearchParams(typeof url === "string" ? /\?([^#]*)/.exec(url)?.[1] : ""));
+}
+
+/**
+ * Takes the settings of a pool that has no TLS. Throws if one asks for TLS in a spelling that the library ignores,
+ * because consign would connect without TLS too.
+ */
+export function refuseIgnoredTls(written: object, remedy: string): void {
+  for (const [name, value] of Object.entries(written)) {
+    if (!TLS_NAME.test(name) || TLS_TUNING.test(name)) continue;
+    if (!value || (typeof value === "string" && DEMANDS_NOTHING.test(value))) continue;
+    throw new WorkerError(
+      `the pool ignores its TLS parameter "${name}", and connects without TLS: ${remedy}, or remove the parameter`,
+      INVALID_USAGE,
+    );
+  }
 }
 
 export function formatUrl({ scheme, host, port, user, password, database, parameters }: UrlParts): string {

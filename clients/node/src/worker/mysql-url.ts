@@ -1,6 +1,6 @@
 // Turns the settings of mysql2 into a URL for consign.
 import type { PoolDescription } from "../driver.js";
-import { cannotDerive, formatUrl, requireKnownTls, unknownPool } from "./database-url.js";
+import { cannotDerive, formatUrl, refuseIgnoredTls, requireKnownTls, unknownPool } from "./database-url.js";
 
 const UNSUPPORTED = ["stream", "authPlugins", "authSwitchHandler", "passwordSha1", "password2"];
 
@@ -20,21 +20,24 @@ interface Pool {
 }
 
 /** Takes the pool of mysql2's callback API, which every other pool of mysql2 wraps. */
-export function describeMysqlPool(value: object | undefined): PoolDescription {
+export function describeMysqlPool(value: object | undefined, written: object = {}): PoolDescription {
   const pool = value as Pool | undefined;
   const settings = pool?.config?.connectionConfig;
   if (!settings) return unknownPool("the pool does not expose its connection settings");
   return {
     size: pool.config?.connectionLimit || undefined, // 0 means no limit
-    url: () => mysqlUrl(settings),
+    url: () => mysqlUrl(settings, written),
   };
 }
 
-export function mysqlUrl(settings: MysqlSettings): string {
+/** `written` has the application's own settings, as far as they are known. mysql2 keeps none that it ignores. */
+export function mysqlUrl(settings: MysqlSettings, written: object): string {
   const unsupported = UNSUPPORTED.find((name) => Reflect.get(settings, name));
   if (unsupported) throw cannotDerive(`the pool has the setting "${unsupported}"`);
 
   const { host, port, user, password, database, socketPath, ssl } = settings;
+  if (!ssl) refuseIgnoredTls(written, "set the pool's option ssl");
+
   // Without a stated mode, consign would verify a public host that the pool reaches without TLS.
   const parameters = { socket: socketPath, ...(ssl ? tlsParameters(ssl) : { "ssl-mode": "preferred" }) };
   return formatUrl({ scheme: "mysql", host, port, user, password, database, parameters });

@@ -1,7 +1,7 @@
 // Turns the settings of node-postgres into a URL for consign.
 import { Socket } from "node:net";
 import type { PoolDescription } from "../driver.js";
-import { cannotDerive, formatUrl, requireKnownTls } from "./database-url.js";
+import { cannotDerive, formatUrl, queryOf, refuseIgnoredTls, requireKnownTls } from "./database-url.js";
 
 /** The URL parameter from which pg reads the file for each TLS setting. */
 const TLS_FILES = { ca: "sslrootcert", cert: "sslcert", key: "sslkey" };
@@ -35,6 +35,13 @@ export function postgresUrl(Client: PgClientClass | undefined, settings: object)
   if (typeof password === "function") throw cannotDerive("the pool gets its password from a function");
 
   const written = writtenParameters(settings);
+  if (!ssl) {
+    // pg reads the files' parameters, but `sslmode=disable` overrides them.
+    const files = written.sslmode === "disable" ? Object.values(TLS_FILES) : [];
+    const others = Object.entries(written).filter(([name]) => !files.includes(name));
+    refuseIgnoredTls(Object.fromEntries(others), "write sslmode=verify-full in the pool's URL");
+  }
+
   const isSocket = host.startsWith("/");
   return formatUrl({
     scheme: "postgres",
@@ -56,8 +63,7 @@ export function postgresUrl(Client: PgClientClass | undefined, settings: object)
 
 /** Returns the parameters of the application's URL. Knex has already moved them into the settings. */
 function writtenParameters(settings: { connectionString?: string }): Record<string, string | undefined> {
-  const query = /\?([^#]*)/.exec(settings.connectionString ?? "")?.[1];
-  return { ...settings, ...Object.fromEntries(new URLSearchParams(query)) };
+  return { ...settings, ...queryOf(settings.connectionString) };
 }
 
 /** pg verifies the server for every mode that enables TLS, even for `sslmode=require`, unless told not to. */

@@ -34,6 +34,22 @@ void test("the URL has the password and the TLS settings of Knex", async () => {
   for (const [config, expected] of cases) assert.equal(await urlGivenToConsign(storeOf(config)), expected);
 });
 
+void test("a worker refuses a TLS parameter that the driver of Knex ignores", async () => {
+  const configs: Knex.Config[] = [
+    { client: "pg", connection: `postgres://${SERVER}?sslMode=require` },
+    { client: "mysql2", connection: { uri: `mysql://${SERVER}?sslMode=REQUIRED` } },
+  ];
+
+  for (const config of configs) await assert.rejects(urlGivenToConsign(storeOf(config)), /ignores .* "sslMode"/);
+});
+
+void test("a worker refuses a TLS parameter that TypeORM drops from a MySQL URL", async () => {
+  const source = new DataSource({ type: "mysql", url: `mysql://${SERVER}?ssl-mode=REQUIRED` });
+  Object.assign(source.driver, { pool: { config: { connectionConfig: { ...connection, ssl: false } } } });
+
+  await assert.rejects(urlGivenToConsign(typeormStore(source)), /ignores .* "ssl-mode"/);
+});
+
 void test("a worker asks for the URL if the settings can change", async () => {
   await assertAsksForUrl(storeOf({ client: "pg", connection: () => connection }), /no fixed/);
   await assertAsksForUrl(typeormStore(new DataSource({ type: "postgres" })), /not initialized/);

@@ -59,12 +59,24 @@ export function testPostgresUrls(): void {
         written(`sslcert=${FILE}&sslkey=${FILE}`),
         `${base}?sslmode=verify-full&sslcert=${FILE}&sslkey=${FILE}`,
       ],
+      [written("sslsni=1&sslcompression=0&gssencmode=disable&useSSL=false"), `${base}?sslmode=prefer`],
+      [written(`sslmode=disable&sslrootcert=${FILE}`), `${base}?sslmode=disable`],
+      [written("sslmode=verify-full&channel_binding=require"), `${base}?sslmode=verify-full`],
       // pg ignores Prisma's parameter `schema`, but consign would follow it.
       [written("schema=eu&pgbouncer=true"), `${base}?pgbouncer=true&sslmode=prefer`],
     ];
 
     for (const [config, expected] of cases)
       assert.equal(await urlGivenToConsign(await storeOf(config)), expected);
+  });
+
+  test("a worker refuses a pool that asks for TLS in a spelling that pg ignores", async () => {
+    forgetVariables();
+    const queries = ["sslMode=require", "ssl-mode=require", "tls=true", "requiressl=1", "channel_binding=require"];
+
+    for (const config of [...queries.map(written), { ...SETTINGS, sslmode: "require" }]) {
+      await assert.rejects(urlGivenToConsign(await storeOf(config)), /ignores its TLS .* write sslmode=verify-full/);
+    }
   });
 
   test("a worker asks for the URL if a setting of pg does not fit into one", async () => {
