@@ -6,7 +6,7 @@
 use consign_core::declared::nearest_name;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
-use consign_store::mysql::tls_parameters::{explain_unsupported, is_tls_name};
+use consign_store::mysql::tls_parameters::{describe_unsupported, is_tls_name};
 use consign_store::postgres;
 
 use super::database::Database;
@@ -15,7 +15,7 @@ use crate::checker::Checker;
 use crate::parsing::text::Limit;
 use crate::raw::RawStore;
 use crate::url::ConnectionUrl;
-use crate::url::dialect::{MYSQL_KEYS, SSL_MODES};
+use crate::url::dialect::{MYSQL_KEYS, SSL_MODES, is_harmless_libpq_tls};
 
 /// How the URLs of one kind of server are written.
 struct UrlSyntax {
@@ -168,11 +168,12 @@ pub fn inherit_from_store(shard: &mut ConnectionUrl, home: &ConnectionUrl) {
 fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax: &UrlSyntax) {
     // A query that contains `@` may be the rest of a password.
     let may_print_query = !url.query.iter().any(|(name, value)| name.contains('@') || value.contains('@'));
-    for (name, value) in &url.query {
-        let is_known = syntax.keys.contains(&name.as_str());
+    for (index, (name, value)) in url.query.iter().enumerate() {
+        let is_known =
+            syntax.keys.contains(&name.as_str()) || url.is_postgres() && is_harmless_libpq_tls(name, value);
         // Ignoring such a parameter could weaken encryption. `translate_tls` has judged those of a MySQL URL.
-        if !is_known && url.is_postgres() && may_print_query && is_tls_name(name) {
-            checker.reject(key, format!("the URL {}", explain_unsupported(name)));
+        if !is_known && url.is_postgres() && is_tls_name(name) {
+            checker.reject(key, format!("the URL {}", describe_unsupported(&url.query, index)));
         } else if !is_known {
             let (text, fix) = if may_print_query {
                 (

@@ -41,6 +41,16 @@ async fn urls_of_providers_and_orms_reach_the_driver() {
 }
 
 #[test]
+fn harmless_tls_parameters_of_libpq_are_ignored() {
+    let query = "sslcompression=0&sslsni=1&sslcertmode=allow&ssl_min_protocol_version=TLSv1.2";
+    for scheme in ["postgres", "postgresql+psycopg"] {
+        let config = read(&format!("[store]\nurl = '{scheme}://db/x?{query}'")).unwrap();
+
+        assert_eq!(config.findings, [], "{scheme}");
+    }
+}
+
+#[test]
 fn unsupported_settings_are_rejected_without_showing_the_password() {
     for (url, keys, expected) in [
         ("postgres://a:s3cr3t@one,two/x", "", "with one host"),
@@ -48,6 +58,11 @@ fn unsupported_settings_are_rejected_without_showing_the_password() {
         ("postgres://a:s3cr3t@db/x?channel_binding=require&sslmode=disable", "", "needs TLS"),
         ("postgres://a:s3cr3t@db/x?gssencmode=require", "", "not supported"),
         ("postgres://a:s3cr3t@db/x?sslMode=verify-full", "", "replace it with sslmode"),
+        ("postgres://db/x?user=a@b&sslMode=require", "", "a TLS parameter that consign cannot apply"),
+        ("postgres://db/x?password=a&s3cr3tssl=b", "", "a TLS parameter that consign cannot apply"),
+        ("postgres://db/x?ssl_min_protocol_version=TLSv1.3", "", "cannot apply"),
+        ("postgres://db/x?sslcrl=revoked.pem", "", "cannot apply"),
+        ("postgres://db/x?sslcertmode=require", "", "cannot apply"),
         ("postgres://db/x?sslmode=s3cr3t", "", "set sslmode to disable"),
         ("postgres://db/x", "[[outbox]]\nurl = 'mysql://db/x'", "the same database engine"),
         ("postgres://db/x", "pooled = true\n[relay]\nlisten_channel = 'c'", "does not work through a pooler"),

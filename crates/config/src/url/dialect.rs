@@ -99,6 +99,7 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
             (false, "verifyservercertificate", "true") => implied_modes.push("verify_ca"),
             (false, "requiressl" | "verifyservercertificate" | "ssl_disabled", "false")
             | (true, "gssencmode", "disable") => {}
+            (true, ..) if is_harmless_libpq_tls(&name, &value) => {}
             _ if known.contains(&name.as_str()) => keep(&name),
             (false, ..) if strengthens_tls(&name, &value) => keep(&name),
             _ if IGNORED.split(' ').any(|ignored| ignored == lower) => {}
@@ -130,6 +131,19 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
         return Err("has parameters in its host, database or user: write them after a ?, joined by &".into());
     }
     Ok(())
+}
+
+/// Returns whether a TLS parameter of libpq asks for nothing that consign's connections lack, so that ignoring it cannot
+/// weaken them. rustls sends the server's name, never compresses, and has no version below 1.2.
+pub fn is_harmless_libpq_tls(name: &str, value: &str) -> bool {
+    matches!(
+        (name, value),
+        ("sslcompression" | "ssl_max_protocol_version" | "sslkeylogfile", _)
+            | ("sslsni", "1")
+            | ("sslcertmode", "allow")
+            | ("ssl_min_protocol_version", "TLSv1" | "TLSv1.1" | "TLSv1.2")
+            | ("sslcrl" | "sslcrldir" | "sslpassword" | "ssl_min_protocol_version", "")
+    )
 }
 
 /// Translates the TLS modes of MariaDB's JDBC driver. Other words are validated later.

@@ -342,7 +342,7 @@ fn simplified(text: &str) -> String {
 }
 
 /// Describes the parameter at `index`. Its name is omitted if it may be part of a password with an unencoded `?` or `&`.
-fn describe_unsupported(query: &[(String, String)], index: usize) -> String {
+pub fn describe_unsupported(query: &[(String, String)], index: usize) -> String {
     let follows_password =
         query[..index].last().is_some_and(|(name, _)| name.eq_ignore_ascii_case("password"));
     let has_at = query.iter().any(|(name, value)| name.contains('@') || value.contains('@'));
