@@ -40,6 +40,10 @@ const MAYBE_SENT: &str = "; an earlier publish may already have reached its cons
 const MAYBE_READ: &str =
     "; if the event was due, the leader may already have read it and will still publish it";
 
+/// A relay claims events in advance, so trying again usually finds the event SENDING until it is SENT.
+const STILL_CLAIMED: &str = "a relay or worker has claimed the event, and is delivering it or will do so when its turn comes; \
+     to keep it from starting, stop that process with SIGTERM, which releases its waiting events, and then discard it";
+
 /// What an operator does with a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
@@ -80,8 +84,12 @@ impl Verb {
 
     /// Explains why an event was not changed, given the status that was read afterwards.
     fn explain_refusal(self, status: &str) -> String {
+        if (self, status) == (Self::Discard, "SENDING") {
+            return STILL_CLAIMED.to_owned();
+        }
+
         let statuses = self.statuses();
-        if statuses.contains(&status) || (self, status) == (Self::Discard, "SENDING") {
+        if statuses.contains(&status) {
             return "a relay had claimed the event at that moment; try again".to_owned();
         }
         format!("the event is {status}, and only an event that is {} can be changed", statuses.join(" or "))
@@ -302,7 +310,7 @@ mod tests {
 
     #[test]
     fn only_a_race_with_a_relay_suggests_trying_again() {
-        for status in ["NEW", "SENDING", "DEAD"] {
+        for status in ["NEW", "DEAD"] {
             assert!(Verb::Discard.explain_refusal(status).ends_with("try again"), "{status}");
         }
         assert!(
@@ -311,6 +319,13 @@ mod tests {
         assert!(
             Verb::Requeue.explain_refusal("SENDING").contains("is SENDING, and only an event that is DEAD")
         );
+    }
+
+    #[test]
+    fn a_claimed_event_can_be_discarded_after_its_relay_has_stopped() {
+        let refusal = Verb::Discard.explain_refusal("SENDING");
+
+        assert!(refusal.contains("stop that process") && !refusal.contains("try again"), "{refusal}");
     }
 
     #[test]
