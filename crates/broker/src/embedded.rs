@@ -7,9 +7,14 @@
 //!
 //! Every call sends a command to the writer task and waits for the result. Dropping the call's future does
 //! not interrupt the transaction. Commands that arrive during a commit share the next transaction.
+//!
+//! `fence.rs` keeps the order of publishes through a locked file, and `claim.rs` that of deliveries through a
+//! consumer's crash.
 
 mod administration;
+mod claim;
 pub mod destination;
+mod fence;
 mod file;
 pub mod search;
 mod source;
@@ -26,6 +31,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 pub use administration::{Administration, QUEUE_FILE_FIX};
 pub use destination::EmbeddedDestination;
+use fence::Fence;
 pub use search::{Look, look_for};
 pub use source::{EmbeddedReceipt, EmbeddedSource, SourceOptions};
 use writer::{QueueWriter, WriterCommand};
@@ -82,6 +88,7 @@ struct SharedQueueFile {
     readiness: watch::Receiver<Readiness>,
     /// Incremented by each commit that makes messages available, to wake the sources in this process.
     arrivals: watch::Sender<u64>,
+    fence: Fence,
 }
 
 impl Queue {
@@ -94,9 +101,11 @@ impl Queue {
         let (commands, receiver) = mpsc::channel(COMMANDS_MAX);
         let (readiness_sender, readiness) = watch::channel(Readiness::Accepting);
         let arrivals = watch::Sender::new(0);
-        let writer = QueueWriter::open(&path, receiver, readiness_sender, arrivals.clone()).await?;
+        let fence = Fence::default();
+        let writer =
+            QueueWriter::open(&path, receiver, readiness_sender, arrivals.clone(), fence.clone()).await?;
         tokio::spawn(writer.run());
-        Ok(Self { shared: Arc::new(SharedQueueFile { path, commands, readiness, arrivals }) })
+        Ok(Self { shared: Arc::new(SharedQueueFile { path, commands, readiness, arrivals, fence }) })
     }
 
     /// Returns the path of the queue file.

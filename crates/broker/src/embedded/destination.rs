@@ -34,7 +34,8 @@ impl Destination for EmbeddedDestination {
     /// Both publish modes work the same way, because a rejected message rolls back only its own statement.
     async fn publish(&self, _mode: PublishMode, publish: Publish) -> Outcome {
         let deadline = self.origin + publish.deadline.since_origin();
-        if deadline <= Instant::now() {
+        let started = Instant::now();
+        if deadline <= started {
             return refused("the publish deadline has already passed");
         }
 
@@ -46,6 +47,7 @@ impl Destination for EmbeddedDestination {
             event: publish.event,
             topic: publish.route.key,
             source: Arc::clone(&self.source),
+            started,
             decided: Arc::clone(&decided),
             answer,
         });
@@ -61,12 +63,16 @@ impl Destination for EmbeddedDestination {
                 ))
             })
         };
-        match timeout_at(deadline, exchange).await {
-            Ok(outcome) => outcome,
-            Err(_) if decided.swap(true, Ordering::AcqRel) => {
-                Outcome::Unknown(UnknownReason::ConfirmTimedOut)
-            }
-            Err(_) => refused("the queue file stayed busy until the publish deadline"),
+        if let Ok(outcome) = timeout_at(deadline, exchange).await {
+            return outcome;
+        }
+
+        // The fence must be up before the writer can skip this message and go on to the next one.
+        self.shared.fence.raise(Instant::now());
+        if decided.swap(true, Ordering::AcqRel) {
+            Outcome::Unknown(UnknownReason::ConfirmTimedOut)
+        } else {
+            refused("the queue file stayed busy until the publish deadline")
         }
     }
 

@@ -12,7 +12,8 @@ use consign_core::ports::{Source, SourceFailure};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::time::{Instant, timeout};
 
-use super::writer::{ClaimCommand, LeasedId, LeasedMessage, SettleTo, WriterCommand};
+use super::claim::{ClaimRequest, LeasedMessage};
+use super::writer::{ClaimCommand, LeasedId, SettleTo, WriterCommand};
 use super::{QueueError, SharedQueueFile};
 
 /// Poll interval after the first empty claim. The interval doubles with each further empty claim.
@@ -36,6 +37,9 @@ pub struct SourceOptions {
 pub struct EmbeddedSource {
     shared: Arc<SharedQueueFile>,
     options: SourceOptions,
+    /// The prefix of this source's lease tokens. It changes whenever the source may lease a message that it will not
+    /// hand out, so that such a message holds back its aggregate as that of a crashed consumer does.
+    holder: String,
     /// One permit for each delivery that may be unacknowledged.
     slots: Arc<Semaphore>,
     /// One permit for each body byte that may be unacknowledged.
@@ -87,6 +91,7 @@ impl EmbeddedSource {
         Self {
             shared,
             options,
+            holder: fresh_token(),
             slots,
             byte_budget: Arc::new(Semaphore::new(BYTE_BUDGET_MAX)),
             buffer: VecDeque::new(),
@@ -116,6 +121,8 @@ impl EmbeddedSource {
                     receipt: buffered.receipt,
                 });
             }
+            // The release can fail.
+            self.holder = fresh_token();
             buffered.receipt.release();
         }
         None
@@ -142,6 +149,8 @@ impl EmbeddedSource {
                     queue = %self.options.queue, %error,
                     "cannot claim messages from the embedded queue"
                 );
+                // The claim may have been committed.
+                self.holder = fresh_token();
                 false
             }
             // The writer task stops only when the runtime shuts down.
@@ -165,16 +174,17 @@ impl EmbeddedSource {
         let slots = Arc::clone(&self.slots).try_acquire_many_owned(limit).ok()?;
         let send_permit = self.shared.commands.reserve().await.ok()?;
         let (sender, answer) = oneshot::channel();
-        let token: Arc<str> = fresh_token().into();
+        let token: Arc<str> = format!("{}-{}", self.holder, fresh_token()).into();
         let requested_at = Instant::now();
-        send_permit.send(WriterCommand::Claim(ClaimCommand {
+        let request = ClaimRequest {
             queue: self.options.queue.clone(),
             limit,
             bytes_max,
             length: self.options.lease,
+            holder: self.holder.clone(),
             token: Arc::clone(&token),
-            answer: sender,
-        }));
+        };
+        send_permit.send(WriterCommand::Claim(ClaimCommand { request, answer: sender }));
         Some(PendingClaim { token, requested_at, slots, answer })
     }
 

@@ -7,8 +7,7 @@ pub(super) const LOOSEN_TABLES: &str = include_str!("sql/loosen_tables.sql");
 pub(super) const DECLARE_QUEUE: &str = include_str!("sql/declare_queue.sql");
 pub(super) const DECLARE_BINDING: &str = include_str!("sql/declare_binding.sql");
 pub(super) const PUBLISH: &str = include_str!("sql/publish.sql");
-/// Checks for due messages without the write lock that [`CLAIM`] takes.
-pub(super) const CLAIMABLE: &str = include_str!("sql/claimable.sql");
+pub(super) const CANDIDATES: &str = include_str!("sql/candidates.sql");
 pub(super) const CLAIM: &str = include_str!("sql/claim.sql");
 pub(super) const ACKNOWLEDGE: &str = include_str!("sql/acknowledge.sql");
 pub(super) const RETRY: &str = include_str!("sql/retry.sql");

@@ -14,15 +14,18 @@ use consign_core::ports::Readiness;
 use sqlx::sqlite::SqliteConnection;
 use sqlx::{Connection, Row, SqliteExecutor};
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
+use super::claim::{ClaimRequest, LeasedMessage, claim, has_claimable};
+use super::fence::Fence;
 use super::file::{connect, primary_code};
 use super::{QueueCounts, QueueError, milliseconds, statement};
 use crate::envelope;
 
 /// Maximum number of commands in a transaction. Limits the latency of the first command.
 const BATCH_MAX: usize = 256;
-/// Interval between probes of an unavailable file while no commands arrive.
+/// How long the file counts as unavailable after a failed transaction. The relay learns of the failure in that time,
+/// and stops publishing.
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
@@ -50,6 +53,7 @@ pub(super) struct PublishCommand {
     pub event: Arc<Event>,
     pub topic: String,
     pub source: Arc<str>,
+    pub started: Instant,
     /// Set by the writer when it starts the insert, or by the caller at its deadline. The message is
     /// published only if the writer sets the flag first.
     pub decided: Arc<AtomicBool>,
@@ -58,13 +62,7 @@ pub(super) struct PublishCommand {
 
 #[derive(Debug)]
 pub(super) struct ClaimCommand {
-    pub queue: String,
-    pub limit: u32,
-    /// The claim stops once the claimed bodies total this many bytes.
-    pub bytes_max: i64,
-    /// The duration of the lease.
-    pub length: Duration,
-    pub token: Arc<str>,
+    pub request: ClaimRequest,
     pub answer: oneshot::Sender<Result<Vec<LeasedMessage>, QueueError>>,
 }
 
@@ -82,17 +80,6 @@ pub(super) enum SettleTo {
     Retry(Duration),
     /// No handler saw the message, so the delivery is not counted.
     Released,
-}
-
-/// A message that a claim returned.
-#[derive(Debug)]
-pub(super) struct LeasedMessage {
-    pub id: i64,
-    pub message_id: String,
-    pub message_type: String,
-    pub headers: String,
-    pub delivery_count: u32,
-    pub body: Vec<u8>,
 }
 
 /// A reply that is sent after COMMIT.
@@ -116,6 +103,9 @@ pub(super) struct QueueWriter {
     readiness: watch::Sender<Readiness>,
     /// Incremented when messages become available, which wakes the consumers.
     arrivals: watch::Sender<u64>,
+    fence: Fence,
+    /// The earliest time at which an unavailable file can accept publishes again.
+    probe_at: Instant,
     connection: Option<SqliteConnection>,
 }
 
@@ -125,9 +115,18 @@ impl QueueWriter {
         commands: mpsc::Receiver<WriterCommand>,
         readiness: watch::Sender<Readiness>,
         arrivals: watch::Sender<u64>,
+        fence: Fence,
     ) -> Result<Self, QueueError> {
         let connection = connect(path).await.map_err(|error| unavailable_error(path, &error))?;
-        Ok(Self { path: path.to_owned(), commands, readiness, arrivals, connection: Some(connection) })
+        Ok(Self {
+            path: path.to_owned(),
+            commands,
+            readiness,
+            arrivals,
+            fence,
+            probe_at: Instant::now(),
+            connection: Some(connection),
+        })
     }
 
     pub async fn run(mut self) {
@@ -137,11 +136,11 @@ impl QueueWriter {
             let received = if accepting {
                 self.commands.recv_many(&mut batch, BATCH_MAX).await
             } else if let Ok(received) =
-                timeout(PROBE_INTERVAL, self.commands.recv_many(&mut batch, BATCH_MAX)).await
+                timeout_at(self.probe_at, self.commands.recv_many(&mut batch, BATCH_MAX)).await
             {
                 received
             } else {
-                // No commands arrive while the file is unavailable, so probe it with an empty transaction.
+                // The relay does not publish while the file is unavailable, so probe it with an empty transaction.
                 self.serve(Vec::new()).await;
                 continue;
             };
@@ -180,7 +179,7 @@ impl QueueWriter {
                     };
                     let _ = answer.send(counted.map_err(|error| unavailable_error(&self.path, &error)));
                 }
-                WriterCommand::Claim(claim) => match self.has_claimable(&claim.queue).await {
+                WriterCommand::Claim(claim) => match self.has_claimable(&claim.request).await {
                     Ok(true) => writes.push(WriterCommand::Claim(claim)),
                     Ok(false) => drop(claim.answer.send(Ok(Vec::new()))),
                     Err(error) => drop(claim.answer.send(Err(unavailable_error(&self.path, &error)))),
@@ -191,9 +190,8 @@ impl QueueWriter {
         writes
     }
 
-    async fn has_claimable(&mut self, queue: &str) -> Result<bool, sqlx::Error> {
-        let connection = self.connection().await?;
-        sqlx::query_scalar(statement::CLAIMABLE).bind(queue).fetch_one(connection).await
+    async fn has_claimable(&mut self, request: &ClaimRequest) -> Result<bool, sqlx::Error> {
+        has_claimable(self.connection().await?, request).await
     }
 
     /// Runs a batch in one transaction, replies to each command, and reports whether the file is available.
@@ -202,9 +200,11 @@ impl QueueWriter {
         let mut answers = Vec::with_capacity(not_run.len());
         match self.transact(&mut not_run, &mut answers).await {
             Ok(arrived) => {
-                self.readiness.send_if_modified(|readiness| {
-                    std::mem::replace(readiness, Readiness::Accepting) != Readiness::Accepting
-                });
+                if Instant::now() >= self.probe_at {
+                    self.readiness.send_if_modified(|readiness| {
+                        std::mem::replace(readiness, Readiness::Accepting) != Readiness::Accepting
+                    });
+                }
                 if arrived {
                     self.arrivals.send_modify(|count| *count += 1);
                 }
@@ -216,6 +216,8 @@ impl QueueWriter {
                     path = %self.path.display(), %reason,
                     "the embedded queue's transaction failed"
                 );
+                self.probe_at = Instant::now() + PROBE_INTERVAL;
+                self.fence.raise(self.probe_at);
                 self.readiness.send_replace(Readiness::Unavailable(reason.clone()));
                 // Closing the connection rolls back any open transaction. The next command reconnects.
                 self.connection = None;
@@ -238,11 +240,12 @@ impl QueueWriter {
         answers: &mut Vec<PendingReply>,
     ) -> Result<bool, BatchError> {
         let rolled_back = |error: sqlx::Error| BatchError::RolledBack(error.to_string());
+        let fence = self.fence.clone();
         let connection = self.connection().await.map_err(rolled_back)?;
         execute(&mut *connection, "BEGIN IMMEDIATE").await.map_err(rolled_back)?;
         let mut arrived = false;
         for command in batch {
-            match run(connection, command, answers).await {
+            match run(connection, &fence, command, answers).await {
                 Ok(made_available) => arrived |= made_available,
                 Err(error) => {
                     let reason = error.to_string();
@@ -270,12 +273,23 @@ impl QueueWriter {
 /// caller must roll back; the command's reply is already in `answers`.
 async fn run(
     connection: &mut SqliteConnection,
+    fence: &Fence,
     command: WriterCommand,
     answers: &mut Vec<PendingReply>,
 ) -> Result<bool, sqlx::Error> {
     match command {
         WriterCommand::Publish(publish) => {
             if publish.decided.swap(true, Ordering::AcqRel) {
+                return Ok(false);
+            }
+            if fence.excludes(publish.started) {
+                // Further publishes may have started behind this one. The reply does not wait for COMMIT, or more would.
+                fence.raise(Instant::now());
+                drop(
+                    publish
+                        .answer
+                        .send(refused("an earlier publish failed, and this one must not overtake it")),
+                );
                 return Ok(false);
             }
 
@@ -298,15 +312,15 @@ async fn run(
             answers.push(PendingReply::Settle(answer, had_lease));
             settled.map(|had_lease| had_lease && !matches!(to, SettleTo::Acknowledged))
         }
-        WriterCommand::Claim(request) => {
-            if request.answer.is_closed() {
+        WriterCommand::Claim(ClaimCommand { request, answer }) => {
+            if answer.is_closed() {
                 return Ok(false);
             }
             let (leased, failure) = match claim(connection, &request).await {
                 Ok(leased) => (leased, None),
                 Err(error) => (Vec::new(), Some(error)),
             };
-            answers.push(PendingReply::Claim(request.answer, leased));
+            answers.push(PendingReply::Claim(answer, leased));
             failure.map_or(Ok(false), Err)
         }
         WriterCommand::Declare { queue, topics, answer } => {
@@ -360,36 +374,6 @@ async fn settle(
         SettleTo::Released => sqlx::query(statement::RELEASE).bind(message.id).bind(&*message.token),
     };
     Ok(query.execute(connection).await?.rows_affected() == 1)
-}
-
-async fn claim(
-    connection: &mut SqliteConnection,
-    claim: &ClaimCommand,
-) -> Result<Vec<LeasedMessage>, sqlx::Error> {
-    let rows = sqlx::query(statement::CLAIM)
-        .bind(&claim.queue)
-        .bind(&*claim.token)
-        .bind(milliseconds(claim.length))
-        .bind(claim.limit)
-        .bind(claim.bytes_max)
-        .fetch_all(connection)
-        .await?;
-    let mut leased = rows
-        .iter()
-        .map(|row| {
-            Ok(LeasedMessage {
-                id: row.try_get(0)?,
-                message_id: row.try_get(1)?,
-                message_type: row.try_get(2)?,
-                headers: row.try_get(3)?,
-                delivery_count: u32::try_from(row.try_get::<i64, _>(4)?).unwrap_or(u32::MAX),
-                body: row.try_get(5)?,
-            })
-        })
-        .collect::<Result<Vec<_>, sqlx::Error>>()?;
-    // RETURNING does not guarantee an order.
-    leased.sort_by_key(|leased| leased.id);
-    Ok(leased)
 }
 
 async fn declare(

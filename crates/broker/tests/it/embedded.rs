@@ -3,6 +3,7 @@
 mod administration;
 mod compatibility;
 mod limits;
+mod order;
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
