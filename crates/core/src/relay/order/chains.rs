@@ -83,6 +83,20 @@ impl Chains {
         self.weight
     }
 
+    /// Returns whether an event with an aggregate is being published or settled.
+    pub(crate) fn has_heads(&self) -> bool {
+        !self.heads.is_empty()
+    }
+
+    /// Returns whether a claimed event waits until `settlement` is written.
+    pub(crate) fn has_follower(&self, settlement: &Settlement) -> bool {
+        let head = || self.heads.get(&(settlement.id().clone(), settlement.token().bits()));
+        self.rows > 0
+            && head()
+                .and_then(|head| self.followers.get(&head.aggregate))
+                .is_some_and(|rows| !rows.is_empty())
+    }
+
     pub(crate) fn has_stalled_aggregates(&self) -> bool {
         !self.stalled.is_empty()
     }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use crate::event::EventId;
 use crate::ports::StoreError;
 use crate::relay::order::rewind::precedes_rewind;
-use crate::relay::{Command, Order, Relay, RelayPhase, Report};
+use crate::relay::{Command, Relay, RelayPhase, Report};
 use crate::retry::exhausted_reason;
 use crate::safeguard::Safeguard;
 use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
@@ -43,9 +43,10 @@ pub(crate) struct SentRejections {
 impl<D: RandomSource> Relay<D> {
     /// Queues a result for the next batch. In ordered mode, also releases the rows that it blocks.
     pub(crate) fn push_settlement(&mut self, now: Monotonic, mut settlement: Settlement) {
-        // Only a plain SENT may linger. Any other settlement makes an event due, which is its own row or the follow-up
-        // of an HTTP call, or it ends the doubt about a call that must not be repeated.
+        // Only a plain SENT may linger. Any other settlement makes an event due, which is its own row, the next one of its
+        // chain or the follow-up of an HTTP call, or it ends the doubt about a call that must not be repeated.
         let may_linger = matches!(settlement.to(), Transition::Sent(_))
+            && !self.chains.has_follower(&settlement)
             && settlement.ending().is_none_or(|ending| ending.harmless && ending.answer.follow_up.is_none());
         let latest =
             if may_linger { settlement.lease_ends().minus(self.settings.publish.margin) } else { now };
@@ -71,7 +72,8 @@ impl<D: RandomSource> Relay<D> {
         } else {
             self.backlog || !has_room
         };
-        let would_delay_rows = would_delay_claim || self.settings.order != Order::Competing;
+        // The next event of an aggregate may still be in the table.
+        let would_delay_rows = would_delay_claim || self.chains.has_heads();
         // `alone` is a suspected poison message, which is published only once all other rows are settled.
         let would_delay_work = would_delay_rows && !self.has_queued_calls()
             || self.alone.is_some()

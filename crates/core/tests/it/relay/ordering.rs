@@ -1,11 +1,16 @@
 //! Ordered mode publishes the events of one aggregate in sequence, and different aggregates concurrently.
 
+use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
+use consign_core::outcome::{Outcome, Proof};
 use consign_core::ports::StoreError;
 use consign_core::relay::{DeadHead, Input, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
+use consign_core::route::{DestinationName, Limits};
 use consign_core::settle::{Settled, Transition};
 
-use crate::harness::{Harness, Row, confirmed, down, refused, rejected, row, seconds, unroutable};
+use crate::harness::{
+    Harness, Row, confirmed, down, millis, refused, rejected, routes, row, rows, seconds, unroutable,
+};
 
 fn ordered(dead: DeadHead) -> Harness {
     let settings = RelaySettings { order: Order::PerAggregate { dead }, ..RelaySettings::default() };
@@ -289,4 +294,33 @@ fn a_count_of_attempts_ends_in_dead_only_for_the_event_at_fault() {
 
     assert!(matches!(settled[0].1, Transition::Dead { .. }), "{settled:?}");
     assert!(matches!(settled[1].1, Transition::Release { .. }), "{settled:?}");
+}
+
+#[test]
+fn a_result_does_not_linger_beside_queued_calls_if_the_next_event_of_its_aggregate_waits() {
+    let settings = RelaySettings::ordered(DeadHead::Block);
+    let mut harness = Harness::new(settings.clone(), &["a"]);
+    let limits = Limits { window: 2, deadline: seconds(10) };
+    harness.feed(Input::Reconfigure(
+        Box::new(settings),
+        routes(&["a"]).with_limits(DestinationName::new("a"), limits),
+    ));
+    harness.claimed([order("x", 1), order("y", 1), order("y", 2)].into_iter().chain(rows("queued", 9, "a")));
+    let succeed = |harness: &mut Harness, id: &str| {
+        let call = harness.take_in_flight(id);
+        let ending = Ending {
+            event: call.publish.event,
+            destination: DestinationName::new("a"),
+            key: String::new(),
+            answer: Answer::bare(Verdict::Confirmed, LearntBy::Answer),
+            conclusive: true,
+            harmless: true,
+        };
+        harness.feed(Input::Outcome(call.id, Outcome::Confirmed(Proof::Answered(ending.into()))));
+        harness.wait_for_settle()
+    };
+    succeed(&mut harness, "x1");
+    harness.settled(Settled::Applied);
+
+    assert!(succeed(&mut harness, "y1") <= millis(10));
 }

@@ -51,10 +51,16 @@ fn settlements_do_not_linger_when_nothing_is_in_flight() {
 fn a_success_soon_after_a_settle_lingers_unless_something_waits_for_it() {
     type Then = fn(&mut Harness);
     let usual = RelaySettings::default;
-    let cases: [(&str, RelaySettings, Then, u64); 9] = [
+    let cases: [(&str, RelaySettings, Then, u64); 10] = [
         ("nothing waits", usual(), |_| {}, 250),
         ("no linger", RelaySettings { settle_linger: millis(0), ..usual() }, |_| {}, 0),
-        ("ordered", RelaySettings::ordered(DeadHead::Block), |_| {}, 0),
+        ("no aggregate", RelaySettings::ordered(DeadHead::Block), |_| {}, 250),
+        (
+            "aggregate",
+            RelaySettings::ordered(DeadHead::Block),
+            |harness| harness.publish(row("c", "a").of("x"), confirmed()),
+            5,
+        ),
         ("shutdown", usual(), |harness| harness.feed(Input::Drain), 0),
         ("retry", usual(), |harness| harness.publish(row("c", "a"), rejected("no")), 5),
         ("backlog", usual(), |harness| harness.claimed_of_more([row("c", "a")]), 5),
