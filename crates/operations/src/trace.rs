@@ -22,7 +22,7 @@ use consign_core::relay::Order;
 use consign_core::route::Route;
 use consign_socket::lookup;
 use consign_store::Outbox;
-use consign_store::outbox::ordered::scheduled::find_scheduled_blockers;
+use consign_store::outbox::ordered::blockers::find_blockers;
 use consign_store::trace::TracedEvent;
 use futures_util::future::join_all;
 
@@ -136,8 +136,8 @@ impl Tracer<'_> {
         let destination = destination.name();
         if config.relay.settings.order != Order::Competing && traced.status == "NEW" {
             let source = sender.outbox.append_only.as_ref();
-            let blockers = query(find_scheduled_blockers(store, source, Some(event_id))).await;
-            judge::scheduled_blocker(&mut lines, destination, &blockers);
+            let blockers = query(find_blockers(store, source, Some(event_id))).await;
+            judge::blocker(&mut lines, destination, &blockers);
         }
         if config.has_leader(&sender.outbox) && traced.status == "NEW" {
             let why = "in exclusive mode, the leader updates a row only after the publish has ended";

@@ -115,6 +115,7 @@ pub trait OrderedFixture: Send + Sync + Sized + 'static {
     /// Returns `available_at` as milliseconds from the database's current time.
     fn due_in_millis(&self, id: &str) -> impl Future<Output = i64> + Send;
 
+    /// Sets the due time as a relay's postponement does, which is no schedule.
     fn set_due(&self, id: &str, millis: i64) -> impl Future<Output = ()> + Send;
 
     /// Moves the row's `locked_until` into the past.

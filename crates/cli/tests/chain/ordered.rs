@@ -253,26 +253,41 @@ async fn an_alter_table_in_the_middle_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_scheduled_blocker_is_named_and_its_follower_resumes_after_a_discard() {
+async fn status_names_the_event_that_blocks_an_aggregate_and_the_command_that_ends_the_wait() {
     let deployment = Deployment::on_sqlite_and_embedded().await;
     let config = &deployment.config;
     let environment = [("CONSIGN__RELAY__MODE", "ordered")];
     let run = |arguments: &[&str]| run_with_variables(arguments, config, &environment);
     run(&["migrate"]).assert_success();
     run(&["topology", "apply"]).assert_success();
-    deployment.insert_payment("reminder", 1, 7, 1).await;
-    deployment.run("UPDATE outbox_event SET available_at = '2099-01-01 00:00:00.000000'").await;
-    deployment.insert_payment("paid", 1, 7, 1).await;
-    let _relay = Child::start("relay", config, &environment);
+    for (id, order) in [("reminder", 1), ("failed", 1), ("paid", 1), ("dead", 2), ("shipped", 2)] {
+        deployment.insert_payment(id, order, 7, 1).await;
+    }
     deployment
-        .until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE available_at > '2098-01-01'", 2)
+        .run(
+            "UPDATE outbox_event SET available_at = '2099-01-01 00:00:00.000000' WHERE event_id IN ('reminder', 'failed');
+             UPDATE outbox_event SET attempts = 1, last_outcome = 'retry', last_error = 'nack' WHERE event_id = 'failed';
+             UPDATE outbox_event SET status = 'DEAD' WHERE event_id = 'dead'",
+        )
         .await;
 
-    assert!(run(&["status", "--details"]).mentions("event \"reminder\" is scheduled for 2099-01-01"));
-    run(&["status"]).assert_stdout(0, &["scheduled events, such as", "$ consign trace reminder"]);
-    assert_eq!(run(&["status", "--json"]).json()["order"][0]["scheduled"][0]["waiting"], 1);
-    assert!(run(&["trace", "paid"]).mentions("held back by the earlier event reminder"));
+    let shown = [
+        "\"failed\" is failing and holds back 1 later event",
+        "consign dead discard outbox:failed",
+        "\"dead\" holds back 1 later event",
+        "$ consign dead requeue outbox:dead",
+    ];
+    run(&["status"]).assert_stdout(0, &shown);
+    run(&["status", "--details"]).assert_stdout(0, &["outbox:failed", "outbox:dead"]);
+    let status = run(&["status", "--json"]).json();
+    for (list, id) in [("delayed", "failed"), ("blocked", "dead")] {
+        let row = &status["order"][0][list][0];
+        assert_eq!((row["event_id"].as_str(), row["waiting"].as_u64()), (Some(id), Some(1)), "{row}");
+    }
+    assert!(run(&["trace", "paid"]).mentions("held back by the earlier event failed"));
 
-    run(&["dead", "discard", "outbox:reminder"]).assert_success();
-    deployment.until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    run(&["dead", "discard", "outbox:failed"]).assert_success();
+    run(&["dead", "requeue", "outbox:dead"]).assert_success();
+    let _relay = Child::start("relay", config, &environment);
+    deployment.until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
 }

@@ -203,6 +203,13 @@ impl<D: Backend> RelayOutbox<D> {
         tokio::join!(faults::report(outbox, || self.faults(), stop.clone()), deletes);
     }
 
+    /// Tells an ordered outbox that its relay starts; see [`OrderedOutbox::record_start`].
+    pub(crate) fn record_start(&self, is_default_mode: bool) {
+        if let Some(ordered) = self.ordered_claims() {
+            ordered.record_start(is_default_mode);
+        }
+    }
+
     /// Returns the ordered outbox through which events are claimed: in ordered mode, or for an ordered source
     /// table.
     fn ordered_claims(&self) -> Option<&OrderedOutbox<D>> {

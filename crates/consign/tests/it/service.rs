@@ -132,7 +132,10 @@ async fn create_tables_includes_those_of_the_verification() {
     let consign = Consign::new(&pool).create_tables().embedded(folder.path().join("queue.db"));
     consign.start().await.unwrap().drain().await;
 
-    for count in ["SELECT COUNT(*) FROM consign_process", "SELECT COUNT(*) FROM consign_reconcile"] {
+    for count in [
+        "SELECT COUNT(*) FROM consign_process WHERE subject NOT LIKE 'ordered %'",
+        "SELECT COUNT(*) FROM consign_reconcile",
+    ] {
         until(&pool, count, 0).await;
     }
 }

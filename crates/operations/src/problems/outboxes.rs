@@ -45,7 +45,7 @@ pub(super) fn list(
     }
 
     problems.extend(status.order.iter().filter_map(blocked_aggregates));
-    problems.extend(status.order.iter().filter_map(scheduled_blocker));
+    problems.extend(status.order.iter().filter_map(delayed_aggregates));
     problems.extend(status.effects.iter().flat_map(open_calls));
     problems
 }
@@ -150,23 +150,41 @@ fn open_circuit(config: &Config, route: &FailingRoute) -> RuntimeProblem {
 }
 
 fn blocked_aggregates(order: &OrderRow) -> Option<RuntimeProblem> {
-    let example = &order.blocked.first()?.aggregate_id;
-    let text =
-        format!("dead events block {}, such as {example:?}", counted(order.blocked.len(), "aggregate"));
+    let first = order.blocked.first()?;
+    let text = format!(
+        "dead events block {}: {:?} holds back {} of aggregate {:?}",
+        counted(order.blocked.len(), "aggregate"),
+        first.event_id.as_deref().unwrap_or_default(),
+        counted(first.waiting, "later event"),
+        first.aggregate_id,
+    );
+    let list = || format!("consign dead list {}", shell_option("--outbox", &order.name));
     let problem = RuntimeProblem::error("order-blocked", Subject::Outbox(order.name.clone()), text)
         .with_count(order.blocked.len() as u64)
-        .with_fix("their later events wait until you requeue or discard the dead event")
-        .with_command(format!("consign dead list {}", shell_option("--outbox", &order.name)));
+        .with_fix("fix the cause and requeue the dead event, or discard it; `consign status --details` lists each aggregate")
+        .with_command(first.command.clone().unwrap_or_else(list));
     Some(problem)
 }
 
-fn scheduled_blocker(order: &OrderRow) -> Option<RuntimeProblem> {
-    let example = &order.scheduled.first()?.event_id;
-    let aggregates = counted(order.scheduled.len(), "aggregate");
-    let text = format!("scheduled events, such as {example:?}, hold back the later events of {aggregates}");
-    let problem = RuntimeProblem::warning("order-scheduled", Subject::Outbox(order.name.clone()), text)
-        .with_fix("to end the wait, cancel the scheduled event or make it due")
-        .with_command(trace_command(example));
+fn delayed_aggregates(order: &OrderRow) -> Option<RuntimeProblem> {
+    let first = order.delayed.first()?;
+    let text = format!(
+        "unsent events delay {}: {:?} is {} and holds back {} of aggregate {:?}",
+        counted(order.delayed.len(), "aggregate"),
+        first.event_id,
+        first.cause.replace('_', " "),
+        counted(first.waiting, "later event"),
+        first.aggregate_id,
+    );
+    // In an outage every aggregate is delayed, so the next command must not be one that loses an event.
+    let remedy = first.command.as_ref().map_or_else(
+        || "make its row due or delete it".to_owned(),
+        |command| format!("give the event up with `{command}`"),
+    );
+    let problem = RuntimeProblem::warning("order-delayed", Subject::Outbox(order.name.clone()), text)
+        .with_count(order.delayed.len() as u64)
+        .with_fix(format!("the wait ends when that event is sent; to end it now, {remedy}"))
+        .with_command(trace_command(&first.event_id));
     Some(problem)
 }
 

@@ -11,14 +11,13 @@ use std::time::Duration;
 use consign_config::parts::store::for_each_outbox;
 use consign_config::parts::{self, Store};
 use consign_config::{Config, OutboxConfig};
-use consign_core::finding::counted;
 use consign_core::outcome::without_body;
 use consign_core::ports::StoreError;
+use consign_core::printed::shell_operand;
 use consign_core::systemic::SPACE_IN_ROUTE_KEY;
 use consign_store::SourceTable;
-use consign_store::operators::local_time::LocalTimes;
 use consign_store::order::{BLOCKED_MAX, OrderStatus};
-use consign_store::outbox::ordered::scheduled::find_scheduled_blockers;
+use consign_store::outbox::ordered::blockers::{Blocker, BlockerCause, find_blockers};
 use consign_store::outbox::queries::status::{Totals, needs_correction, unsent_status};
 use consign_store::outbox::source::checks::recurring_source_findings;
 use consign_store::outbox::source::state::count_due_rows;
@@ -28,6 +27,7 @@ use serde::Serialize;
 use super::notes::Notes;
 use super::waiting::{self, WaitingEventsRow};
 use super::workloads::oldest_dead;
+use crate::dead::LetterId;
 use crate::effects::Open;
 use crate::exclusive_order::exclusive_order_warning;
 use crate::lookup_errors::is_unavailable;
@@ -111,24 +111,28 @@ pub struct SourceRow {
     pub deleted_by_others: u64,
 }
 
-/// How relays share an ordered outbox, and which aggregates are blocked by a dead or a scheduled event.
+/// How relays share an ordered outbox, and which aggregates are blocked by a dead letter or another event.
 #[derive(Debug, Serialize)]
 pub struct OrderRow {
     pub name: String,
     pub relays: Vec<RelayRow>,
     pub free_partitions: u64,
     pub blocked: Vec<BlockedRow>,
-    pub scheduled: Vec<ScheduledRow>,
+    pub delayed: Vec<DelayedRow>,
 }
 
-/// A scheduled event that holds back later events of its aggregate.
+/// An unsent event that holds back later events of its aggregate.
 #[derive(Debug, Serialize)]
-pub struct ScheduledRow {
-    pub event_id: String,
+pub struct DelayedRow {
     pub aggregate_type: Option<String>,
     pub aggregate_id: String,
+    pub event_id: String,
+    /// `failing` or `not_due`.
+    pub cause: &'static str,
     pub due_at: Option<String>,
     pub waiting: usize,
+    /// The command that ends the wait by giving up the event. A row of a source table has none.
+    pub command: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -141,8 +145,12 @@ pub struct RelayRow {
 pub struct BlockedRow {
     pub aggregate_type: Option<String>,
     pub aggregate_id: String,
+    /// The first dead letter.
+    pub event_id: Option<String>,
     pub dead: u64,
     pub waiting: u64,
+    /// The command that ends the wait by requeueing that dead letter.
+    pub command: Option<String>,
 }
 
 /// A route on which events keep failing.
@@ -305,54 +313,15 @@ async fn read_one(
                     order.free
                 ));
             }
-            let scheduled = read_scheduled(store, outbox, &mut notes).await?;
-            found.order.push(order_row(&outbox.name, order, scheduled));
+            let blockers = find_blockers(&table, outbox.append_only.as_ref(), None).await;
+            let blockers =
+                notes.unless_failed(&format!("{subject}: the events that hold back others"), blockers);
+            found.order.push(order_row(config, outbox, order, blockers));
         }
         Err(error) if is_contended(&error) => notes.timed_out(&subject, &["order"]),
         Err(error) => return Err(error),
     }
     Ok((found, notes))
-}
-
-/// Lists the scheduled events that hold back the most events, and adds a note about each of the first few.
-async fn read_scheduled(
-    store: &Store,
-    outbox: &OutboxConfig,
-    notes: &mut Notes,
-) -> anyhow::Result<Vec<ScheduledRow>> {
-    const NOTES_MAX: usize = 5;
-    let subject = subject(outbox);
-    let table = store.outbox(outbox)?;
-    let found = find_scheduled_blockers(&table, outbox.append_only.as_ref(), None).await;
-    let mut blockers = notes.unless_failed(&format!("{subject}: the scheduled events"), found);
-    blockers.sort_by_key(|blocker| Reverse(blocker.followers.len()));
-
-    for blocker in blockers.iter().take(NOTES_MAX) {
-        let due_at = match &blocker.due_at {
-            Some(stored) => LocalTimes::print(table.database(), stored).await,
-            None => "no valid time".into(),
-        };
-        notes.warn(format!(
-            "{subject}: event {:?} is scheduled for {due_at} and holds back {} of aggregate {:?}; to end the wait, \
-             cancel it or make it due",
-            blocker.event_id,
-            counted(blocker.followers.len(), "later event"),
-            blocker.aggregate_id,
-        ));
-    }
-    if blockers.len() > NOTES_MAX {
-        let others = counted(blockers.len() - NOTES_MAX, "more aggregate");
-        notes.warn(format!("{subject}: scheduled events hold back {others}; see `consign status --json`"));
-    }
-
-    let rows = blockers.into_iter().take(BLOCKED_MAX as usize).map(|it| ScheduledRow {
-        event_id: it.event_id,
-        aggregate_type: it.aggregate_type,
-        aggregate_id: it.aggregate_id,
-        due_at: it.due_at,
-        waiting: it.followers.len(),
-    });
-    Ok(rows.collect())
 }
 
 fn is_contended(error: &anyhow::Error) -> bool {
@@ -453,19 +422,50 @@ fn failing_route(outbox: &str, stuck: &Stuck) -> FailingRoute {
     }
 }
 
-fn order_row(outbox: &str, order: OrderStatus, scheduled: Vec<ScheduledRow>) -> OrderRow {
+/// Lists the aggregates with the most waiting events first.
+fn order_row(
+    config: &Config,
+    outbox: &OutboxConfig,
+    mut order: OrderStatus,
+    mut blockers: Vec<Blocker>,
+) -> OrderRow {
+    let command = |action: &str, event_id: &str| {
+        let name = (config.outboxes.len() > 1).then(|| outbox.name.clone());
+        let letter = LetterId::Event { outbox: name, event_id: event_id.into() };
+        format!("consign dead {action} {}", shell_operand(&letter.to_string()))
+    };
+    order.blocked.sort_by_key(|it| Reverse(it.waiting));
+    blockers.sort_by_key(|it| Reverse(it.followers.len()));
+
     let relays = order.relays.into_iter().map(|it| RelayRow { relay: it.relay, partitions: it.partitions });
     let blocked = order.blocked.into_iter().map(|it| BlockedRow {
+        command: it.event_id.as_deref().map(|id| command("requeue", id)),
         aggregate_type: it.aggregate_type,
         aggregate_id: it.aggregate_id,
+        event_id: it.event_id,
         dead: it.dead,
         waiting: it.waiting,
     });
+    let delayed = blockers.into_iter().take(BLOCKED_MAX as usize).map(|it| {
+        let (cause, is_in_outbox) = match it.cause {
+            BlockerCause::Failing => ("failing", true),
+            BlockerCause::NotDue => ("not_due", outbox.append_only.is_none()),
+        };
+        DelayedRow {
+            command: is_in_outbox.then(|| command("discard", &it.event_id)),
+            aggregate_type: it.aggregate_type,
+            aggregate_id: it.aggregate_id,
+            event_id: it.event_id,
+            cause,
+            due_at: it.due_at,
+            waiting: it.followers.len(),
+        }
+    });
     OrderRow {
-        name: outbox.into(),
+        name: outbox.name.clone(),
         relays: relays.collect(),
         free_partitions: order.free,
         blocked: blocked.collect(),
-        scheduled,
+        delayed: delayed.collect(),
     }
 }

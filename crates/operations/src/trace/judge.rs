@@ -17,7 +17,7 @@ use consign_core::guard::Verdict;
 use consign_core::operation::Operation;
 use consign_core::value::Timestamp;
 use consign_store::inbox::trace::{REPLACED, is_provisional};
-use consign_store::outbox::ordered::scheduled::ScheduledBlocker;
+use consign_store::outbox::ordered::blockers::{Blocker, BlockerCause};
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
 
 use super::Contents;
@@ -173,18 +173,17 @@ pub fn broker(
     }
 }
 
-/// Reports the scheduled event for which the traced event waits in ordered mode.
-pub fn scheduled_blocker(
-    lines: &mut TraceLines<'_>,
-    destination: &str,
-    answer: &Answer<Vec<ScheduledBlocker>>,
-) {
+/// Reports the earlier event for which the traced event waits in ordered mode.
+pub fn blocker(lines: &mut TraceLines<'_>, destination: &str, answer: &Answer<Vec<Blocker>>) {
     if let Err(failure) = answer {
-        lines.gap("whether a scheduled event holds this one back", failure.reason, &failure.text);
+        lines.gap("whether an earlier event holds this one back", failure.reason, &failure.text);
     }
-    for ScheduledBlocker { event_id, due_at, .. } in answer.iter().flatten() {
-        let text =
-            format!("held back by the earlier event {event_id}, which is scheduled for the time shown");
+    for Blocker { event_id, cause, due_at, .. } in answer.iter().flatten() {
+        let state = match cause {
+            BlockerCause::Failing => "has failed, and is due again at",
+            BlockerCause::NotDue => "is scheduled for",
+        };
+        let text = format!("held back by the earlier event {event_id}, which {state} the time shown");
         lines.fact((Handoff::Broker, destination), Evidence::Missing, due_at.as_ref(), text);
     }
 }

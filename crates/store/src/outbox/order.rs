@@ -5,12 +5,15 @@
 //! # Why the order holds
 //!
 //! It depends only on row statuses. The *head* of an aggregate is its earliest NEW row, and a *chain* is the
-//! head with the rows that follow it without a gap. A claim takes a chain only if no row of the aggregate is
+//! head with the rows that follow it without a gap. A chain leaves out the *scheduled* rows, which wait for a time
+//! that their producer has chosen, even if that is the head. A claim takes a chain only if no row of the aggregate is
 //! SENDING and, under [`DeadHead::Block`], no earlier row is DEAD. Partitions only spread the work: the order
 //! holds without them, and if two relays both believe that they hold the same one. Every race is harmless:
 //!
 //! - *Two claims read the same head.* Rows are locked by primary key, skipping locked ones, and must still be
 //!   NEW. A chain ends at the first row that cannot be locked, so one claim gets nothing of the aggregate.
+//! - *A scheduled row becomes due between two claims.* Their chains then start at different rows, but both claims must
+//!   lock the head. Each then reads its chain again, and the second finds the SENDING row of the first.
 //! - *Rows change between the read and the lock.* Rows before the head are SENT or DISCARDED. Only a replay
 //!   makes them NEW again, and consumers have already seen those events. One statement reads a chain's head,
 //!   gaps and SENDING rows from one snapshot, so it cannot miss a row that goes from NEW to SENDING and back.
@@ -87,6 +90,8 @@ pub struct BlockedAggregate {
     /// `aggregate_type`, if the table has that column.
     pub aggregate_type: Option<String>,
     pub aggregate_id: String,
+    /// The first DEAD event, unless its id is unusable.
+    pub event_id: Option<String>,
     /// Number of DEAD events in the aggregate.
     pub dead: u64,
     pub waiting: u64,

@@ -2,7 +2,8 @@
 //!
 //! `order.rs` explains why the order holds, and defines *head* and *chain*. This file has the shared state and the
 //! statements. `claim` runs a claim, `partition` leases the partitions, and `followers` wakes the events that
-//! waited for an earlier one. `findings`, `scheduled` and `status` serve operators.
+//! waited for an earlier one. `first_start` keeps older dead letters from blocking. `blockers`, `findings` and
+//! `status` serve operators.
 //!
 //! A *partition* is a share of the aggregates that one relay leases. Partitions only spread the work, and the order
 //! holds without them (`partitions` is then 0).
@@ -37,11 +38,12 @@ use crate::table::cache::Cached;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
+pub mod blockers;
 mod claim;
 mod findings;
+mod first_start;
 mod followers;
 mod partition;
-pub mod scheduled;
 mod status;
 
 use followers::{FollowerScan, FollowerStatements, can_mark};
@@ -67,6 +69,7 @@ struct OrderedState {
     statements: Cached<OrderedStatements>,
     held: Mutex<HeldPartitions>,
     scan: Mutex<FollowerScan>,
+    start: first_start::Start,
     /// Whether every row of the last claim had at least [`LARGE_ROW_BYTES`].
     has_large_rows: AtomicBool,
     /// Whether this relay gives up its partitions to one that has a route which this one lacks.
@@ -123,6 +126,7 @@ impl<D: Backend> Outbox<D> {
             statements: Cached::default(),
             held: Mutex::default(),
             scan: Mutex::default(),
+            start: first_start::Start::default(),
             has_large_rows: false.into(),
             standing_by: false.into(),
         };
@@ -152,6 +156,7 @@ impl<D: Backend> OrderedOutbox<D> {
         request: ClaimRequest,
         leader_token: Option<u128>,
     ) -> Result<Claimed, StoreError> {
+        self.finish_start().await?;
         let settings = self.shared.settings;
         // The claim's transaction uses the fence to check which partitions the relay still holds.
         let fence = (settings.partitions > 0)

@@ -1,5 +1,9 @@
 //! Findings, status and concurrent transactions in ordered mode.
 
+mod cost;
+mod first_start;
+mod scheduled;
+
 use consign_conformance::ordered::OrderedRow;
 use consign_conformance::store::request::{claim, ids};
 use consign_conformance::store::settlement::sent;
@@ -50,8 +54,13 @@ async fn blocked_aggregates_are_reported(place: Place) {
 
         let status = site.outbox().await.ordered(BLOCK).order_status().await.expect("a status");
 
-        let blocked =
-            BlockedAggregate { aggregate_type: None, aggregate_id: "1".into(), dead: 1, waiting: 2 };
+        let blocked = BlockedAggregate {
+            aggregate_type: None,
+            aggregate_id: "1".into(),
+            event_id: Some("a".into()),
+            dead: 1,
+            waiting: 2,
+        };
         assert_eq!((status.blocked, status.relays, status.free), (vec![blocked], vec![], 0));
     }
 }

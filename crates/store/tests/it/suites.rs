@@ -470,6 +470,9 @@ impl OrderedFixture for Fixture {
 
     async fn set_due(&self, id: &str, millis: i64) {
         self.set(id, "available_at", &self.site.at(millis)).await;
+        if self.tables.full() {
+            self.set(id, "last_outcome", "'released'").await;
+        }
     }
 
     async fn expire_lease(&self, id: &str) {

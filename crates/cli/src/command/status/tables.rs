@@ -70,7 +70,15 @@ fn print_outboxes(outboxes: &OutboxesStatus) -> anyhow::Result<()> {
         let shares = order.relays.iter().map(|share| json!(share)).chain(free).collect();
         print_rows(&["outbox", "relay", "partitions"], &with_column(shares, "outbox", &order.name))?;
         let blocked = with_column(json!(order.blocked), "outbox", &order.name);
-        print_rows(&["outbox", "aggregate_type", "aggregate_id", "dead", "waiting"], &blocked)?;
+        print_rows(
+            &["outbox", "aggregate_type", "aggregate_id", "event_id", "dead", "waiting", "command"],
+            &blocked,
+        )?;
+        let delayed = with_column(json!(order.delayed), "outbox", &order.name);
+        print_rows(
+            &["outbox", "aggregate_type", "aggregate_id", "event_id", "cause", "waiting", "command"],
+            &delayed,
+        )?;
     }
 
     let events = ["outbox", "destination", "count", "oldest_seconds", "example", "error"];

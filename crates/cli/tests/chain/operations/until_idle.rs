@@ -96,14 +96,14 @@ async fn a_signal_does_not_look_like_success(deployment: Deployment) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_event_that_waits_behind_a_scheduled_one_is_unfinished() {
+async fn an_event_that_waits_behind_one_that_is_not_due_is_unfinished() {
     let deployment = Deployment::on_sqlite_and_embedded().await;
     deployment.copy_parsed_config("consign.toml", |config| {
         section_mut(config, "relay").insert("mode".into(), "ordered".into());
     });
     run_command(&["migrate"], &deployment.config).assert_success();
     deployment.insert_event("reminder", "OrderPaid", "{}").await;
-    deployment.run(&format!("UPDATE outbox_event SET available_at = {LATER}")).await;
+    deployment.run(&format!("UPDATE outbox_event SET available_at = {LATER}, created_at = {LATER}")).await;
     deployment.insert_event("follower", "OrderPaid", "{}").await;
     let _relay = Child::start("relay", &deployment.config, &[]);
     deployment.until(WAIT_LIMIT, "SELECT COUNT(consign_delay) FROM outbox_event", 1).await;

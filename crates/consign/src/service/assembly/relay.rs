@@ -107,6 +107,7 @@ impl<B: Backend> RelaySpec<B> {
         }
         set_makes_calls(self.outbox.table(), self.destinations.values().any(|it| it.is_http()));
 
+        self.outbox.record_start(false);
         self.start_purge(service, shutdown.clone());
         #[cfg(feature = "postgres")]
         self.start_listening(service, shutdown.clone());

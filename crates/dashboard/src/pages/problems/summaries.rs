@@ -60,10 +60,10 @@ pub fn summary_of(code: &str) -> Option<(HelpPage, &'static str, &'static str)> 
             "The destination accepts no messages, and the relay keeps trying.",
             "目的地不接收消息，relay 正在重试。",
         ),
-        "order-scheduled" => (
+        "order-delayed" => (
             Events,
-            "Scheduled events hold back the later events of their aggregates.",
-            "定时事件未到期，同一聚合的后续事件在等待。",
+            "Events that fail or are not due hold back the later events of their aggregates.",
+            "事件发送失败或尚未到期，同一聚合的后续事件在等待。",
         ),
         "events-dead" => (
             DeadLetters,

@@ -1,8 +1,8 @@
 //! Chooses which due rows an ordered claim takes, and which it postpones. This module does no I/O.
 //!
 //! The *head* of an aggregate is its earliest NEW row. A *chain* is the head and the rows that directly
-//! follow it. A claim may take only chains, and none of an aggregate that has a SENDING row. It works in four
-//! steps:
+//! follow it, without the scheduled ones. A claim may take only chains, and none of an aggregate that has a SENDING
+//! row. It works in four steps:
 //!
 //! 1. It reads a *page* of due rows, without locks.
 //! 2. [`chains_wanted`] names the aggregates about which the page says too little, and the claim reads their
@@ -25,6 +25,7 @@ const FAR_BEHIND_SENDING_DELAY: Duration = Duration::from_secs(1);
 
 /// A NEW row, as read by an ordered claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about one row")]
 pub struct Waiting {
     /// The row's event id.
     pub id: String,
@@ -41,6 +42,8 @@ pub struct Waiting {
     /// Whether the row's lease has expired twice. Publishing it may be what crashes relays, so it is claimed
     /// alone as a suspected poison message.
     pub suspect: bool,
+    /// Whether the row's last attempt has failed.
+    pub has_failed: bool,
 }
 
 /// The limits of one claim.
@@ -80,7 +83,7 @@ pub struct Plan {
 pub struct Planned {
     /// The row's event id.
     pub id: String,
-    /// The event id of the first row in its chain.
+    /// The event id of its aggregate's head.
     pub head: String,
     pub payload_bytes: u64,
 }
@@ -122,12 +125,7 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
         let earliest: Vec<&Waiting> = if group.is_only_head() {
             group.due.clone()
         } else {
-            // A chain without its head has changed since the page was read. Leave it to the next claim.
-            chains
-                .get(group.head)
-                .filter(|earliest| earliest.first().is_some_and(|row| row.id == group.head))
-                .map(|earliest| earliest.iter().collect())
-                .unwrap_or_default()
+            chains.get(group.head).into_iter().flatten().collect()
         };
 
         // The chain ends at the first row that is blocked or not due. The rows behind that one must wait.
@@ -142,7 +140,7 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
             }
         }
 
-        let chain = isolate_suspect(&earliest[..ready]);
+        let chain = end_at_failure(isolate_suspect(&earliest[..ready]));
         if !chain.is_empty() {
             claimable.push(chain.to_vec());
         }
@@ -208,7 +206,7 @@ impl AggregateRows<'_> {
 
 impl Waiting {
     /// Returns whether the row is due, and neither a SENDING nor a DEAD row blocks it.
-    fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         !self.held && !self.dead && self.wait_micros <= 0
     }
 
@@ -242,6 +240,13 @@ fn isolate_suspect<'l, 'a>(ready: &'l [&'a Waiting]) -> &'l [&'a Waiting] {
         Some(index) => &ready[..index],
         None => ready,
     }
+}
+
+/// Ends a chain with a row that has failed. That row will probably fail again, and each attempt would otherwise claim
+/// and release all rows behind it. If those have failed too, as in an outage of competing relays, the chain goes on.
+fn end_at_failure<'l, 'a>(ready: &'l [&'a Waiting]) -> &'l [&'a Waiting] {
+    let last = ready.windows(2).position(|pair| pair[0].has_failed && !pair[1].has_failed);
+    last.map_or(ready, |last| &ready[..=last])
 }
 
 /// Interleaves the chains: all first rows, then all second rows, and so on, up to `rows_max`.

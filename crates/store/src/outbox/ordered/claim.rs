@@ -1,13 +1,16 @@
 //! An ordered claim: read, plan, lock, mark and postpone rows in one short transaction.
 //!
 //! The *head* of an aggregate is its earliest NEW row, and a *chain* is the head with the rows that directly
-//! follow it. A claim takes only chains. This file runs the statements, and `order/plan.rs` chooses the rows.
+//! follow it, without the scheduled ones. A claim takes only chains. This file runs the statements, and
+//! `order/plan.rs` chooses the rows.
 //!
 //! To *defer* a row is to postpone it, because an earlier row of its aggregate blocks it.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
+use consign_core::failure::FailureReason;
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
@@ -32,6 +35,8 @@ use crate::table::numbers::micros;
 
 /// Maximum number of chains that one statement reads.
 const CHAINS_MAX: usize = 32;
+/// A row with a shorter delay was never scheduled; see `@is_scheduled` in `ordered_macros.sql`.
+const SCHEDULE_MIN: Duration = Duration::from_secs(10);
 
 /// Everything that one ordered claim needs.
 pub(super) struct OrderedClaim {
@@ -101,7 +106,9 @@ impl OrderedClaim {
         // SENDING.
         let mut histories = HashMap::new();
         let mut rows = self.lock(session, &plan.rows, &mut histories).await?;
-        let taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !skipped.contains(id));
+        let mut taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !skipped.contains(id));
+        let lost = self.find_lost_aggregates(session, &taken, &histories).await?;
+        taken.retain(|row| !lost.contains(&row.head));
         let ids: Vec<String> = taken.iter().map(|row| row.id.clone()).collect();
         let crash_point = |point| (!ids.is_empty()).then(|| failpoint::pass(point));
         crash_point("claim.after_select");
@@ -125,6 +132,52 @@ impl OrderedClaim {
         claimed.claims = claimed.claims.into_iter().map(with_history).collect();
         crash_point("claim.before_commit");
         Ok(Claimed { deferred, ..claimed })
+    }
+
+    /// Returns the heads of the aggregates that another claim has taken or is taking, although the rows `taken` are locked.
+    ///
+    /// That needs a scheduled row, which one claim has left out while the other finds it due. Both claims lock the
+    /// head, and then look for a SENDING row again. Other aggregates cost no statement.
+    async fn find_lost_aggregates(
+        &self,
+        session: &mut Session<'_>,
+        taken: &[&Planned],
+        histories: &HashMap<String, RowHistory>,
+    ) -> Result<HashSet<String>, UnitError> {
+        // The history of an oversized row is not read.
+        let may_have_schedule = |row: &Planned| {
+            row.payload_bytes > self.prepared.payload_bytes_max
+                || histories.get(&row.id).is_some_and(|history| history.delay >= SCHEDULE_MIN)
+        };
+        let mut seen = HashSet::new();
+        let first_rows = taken.iter().copied().filter(|row| seen.insert(&row.head));
+        let contested: Vec<&Planned> =
+            first_rows.filter(|row| row.id != row.head || may_have_schedule(row)).collect();
+        if contested.is_empty() {
+            return Ok(HashSet::new());
+        }
+
+        let left_out: Vec<String> =
+            contested.iter().filter(|row| row.id != row.head).map(|row| row.head.clone()).collect();
+        let locked: HashSet<String> = self.lock_ids(session, &left_out).await?.into_iter().collect();
+        let wanted: Vec<_> = contested.iter().map(|row| (row.head.clone(), 1)).collect();
+        let chains = self.chains(session, &wanted).await?;
+
+        let is_kept = |row: &Planned| {
+            // A row without an aggregate has no chain.
+            let first = chains.get(&row.head).and_then(|chain| chain.first());
+            (row.id == row.head || locked.contains(&row.head))
+                && first.is_none_or(|first| first.id == row.id && first.is_ready())
+        };
+        Ok(contested.into_iter().filter(|row| !is_kept(row)).map(|row| row.head.clone()).collect())
+    }
+
+    /// Locks the NEW rows that no other transaction has locked, and returns their ids.
+    async fn lock_ids(&self, session: &mut Session<'_>, ids: &[String]) -> Result<Vec<String>, UnitError> {
+        let id_column = &self.prepared.ids;
+        let select = query(&self.statements.defer_lock).list("ids", ids.iter().map(|id| id_column.bind(id)));
+        let rows = select.fetch_all(session).await?;
+        Ok(rows.iter().map(|row| id_column.read(row, 0)).collect::<Result<_, _>>()?)
     }
 
     /// Postpones rows with duplicate ids and the rows behind them. Returns the number removed from `page`.
@@ -253,9 +306,7 @@ impl OrderedClaim {
         ids: &[String],
     ) -> Result<usize, UnitError> {
         let id_column = &self.prepared.ids;
-        let select = query(&self.statements.defer_lock).list("ids", ids.iter().map(|id| id_column.bind(id)));
-        let rows = select.fetch_all(session).await?;
-        let free: Vec<String> = rows.iter().map(|row| id_column.read(row, 0)).collect::<Result<_, _>>()?;
+        let free = self.lock_ids(session, ids).await?;
         // A long postponement is marked, so that `followers.rs` can end it early. If the table cannot hold that
         // mark, the delay is capped instead.
         let (text, delay_micros) = match &self.statements.followers {
@@ -268,7 +319,7 @@ impl OrderedClaim {
     }
 
     /// Reads a row of a page or chain; `None` if its id or its head's id is unusable. The columns are
-    /// `event_id`, `head`, `held`, `dead`, `wait_micros`, `payload_bytes`, `attempts` and `swept`.
+    /// `event_id`, `head`, `held`, `dead`, `wait_micros`, `payload_bytes`, `attempts`, `swept` and `last_error`.
     fn decode_waiting_row(&self, row: &Row) -> Result<Option<Waiting>, sqlx::Error> {
         let ids = &self.prepared.ids;
         let (Some(id), Some(head)) = (ids.find(row, 0)?, ids.find(row, 1)?) else {
@@ -276,6 +327,11 @@ impl OrderedClaim {
         };
         let flag = |place: usize| Ok::<_, sqlx::Error>(row.get::<Option<i64>>(place)? == Some(1));
         let attempts: i64 = row.get(6)?;
+        let is_swept = flag(7)?;
+        let has_failed = match row.get::<Option<Vec<u8>>>(8)?.filter(|error| !error.is_empty()) {
+            Some(error) => !FailureReason::parse(&String::from_utf8_lossy(&error)).is_postponement(),
+            None => attempts > 0,
+        };
         Ok(Some(Waiting {
             id,
             head,
@@ -284,7 +340,8 @@ impl OrderedClaim {
             // A row without a due time is never due.
             wait_micros: row.get::<Option<i64>>(4)?.unwrap_or(micros(DEAD_DELAY)),
             payload_bytes: row.get::<Option<i64>>(5)?.map_or(0, count),
-            suspect: attempts >= SUSPECT_ATTEMPTS && flag(7)?,
+            suspect: attempts >= SUSPECT_ATTEMPTS && is_swept,
+            has_failed: has_failed && !is_swept,
         }))
     }
 }

@@ -1,7 +1,7 @@
 //! Wakes *followers*: the events that an ordered claim has postponed behind an earlier event of their aggregate.
 //!
-//! If the *head*, the aggregate's earliest NEW event, is due in an hour, a claim postpones its followers by an hour
-//! too. If the head is then deleted or rescheduled, they must become due again. Plain SQL can make that change, so
+//! If the *head*, the aggregate's earliest NEW event, has a backoff of an hour, a claim postpones its followers by an
+//! hour too. If the head is then deleted or made due, they must become due again. Plain SQL can make that change, so
 //! consign has to poll for it:
 //!
 //! - A claim *marks* each long postponement, by setting `locked_until` to the new due time. A table that cannot

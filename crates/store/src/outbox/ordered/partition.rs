@@ -78,6 +78,7 @@ impl<D: Backend> OrderedOutbox<D> {
         if self.shared.standing_by.load(Ordering::Relaxed) {
             return self.release_partitions().await.map(|()| Holdings::default());
         }
+        self.finish_start().await?;
         let key = OutboxKey::new(self.outbox.mapping(), partitions);
         let before = self.held();
         let known = if before.relay == relay { before.clone() } else { HeldPartitions::default() };

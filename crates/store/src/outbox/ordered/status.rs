@@ -22,10 +22,10 @@ const DEAD_AGGREGATES_MAX: u32 = 8192;
 impl<D: Backend> OrderedOutbox<D> {
     /// Returns the number of partitions per relay, and the aggregates that a DEAD event blocks.
     pub async fn order_status(&self) -> Result<OrderStatus, StoreError> {
-        let shape = self.outbox.shape().await?;
+        let prepared = self.outbox.prepared().await?;
         let partitions = self.settings().partitions;
         let table = self.outbox.mapping().table().as_str().to_owned();
-        let has_aggregate_type = shape.has("aggregate_type");
+        let has_aggregate_type = prepared.shape.has("aggregate_type");
 
         // If a source table keeps its rows, the dead letters are in this table, but the events behind them may be
         // in the source table. So list all aggregates with a dead letter, add their source rows, and only then
@@ -36,7 +36,7 @@ impl<D: Backend> OrderedOutbox<D> {
             self.outbox.dialect(),
             BLOCKED_SELECT,
             self.outbox.mapping().names(),
-            &shape,
+            &prepared.shape,
             flags,
         );
         let limit = if source_rows.is_some() { DEAD_AGGREGATES_MAX } else { BLOCKED_MAX };
@@ -52,7 +52,8 @@ impl<D: Backend> OrderedOutbox<D> {
                         aggregate_id: row.get::<Option<String>>(0)?.unwrap_or_default(),
                         dead: count(row.get(1)?),
                         waiting: count(row.get(2)?),
-                        aggregate_type: if has_aggregate_type { row.get(3)? } else { None },
+                        event_id: prepared.ids.find(&row, 3)?,
+                        aggregate_type: if has_aggregate_type { row.get(4)? } else { None },
                     });
                 }
                 Ok(status)

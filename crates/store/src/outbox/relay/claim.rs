@@ -327,7 +327,7 @@ async fn fetch(
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RowHistory {
     /// The delay that the producer requested; zero if the table does not store it.
-    delay: Duration,
+    pub(crate) delay: Duration,
     /// Distinguishes a resend of the event from earlier publications; see `@resent_micros` in `outbox_macros.sql`.
     resent_micros: Option<i64>,
 }

@@ -21,7 +21,7 @@ use super::writes::LeasedSource;
 use crate::driver::database::Purpose;
 use crate::driver::session::Row;
 use crate::flag::Flag;
-use crate::outbox::ordered::scheduled::ScheduleSample;
+use crate::outbox::ordered::blockers::SampledRow;
 use crate::sql;
 
 impl LeasedSource {
@@ -86,17 +86,14 @@ impl LeasedSource {
 }
 
 impl Intake {
-    /// Reads the first pending rows in their order for `status` and `trace`, if the table can schedule rows.
-    pub(in crate::outbox) async fn sample_schedule(
+    /// Reads the first pending rows in their order for `status` and `trace`.
+    pub(in crate::outbox) async fn sample_pending_rows(
         &self,
         limit: u32,
-    ) -> Result<Vec<ScheduleSample>, StoreError> {
-        if self.table.available_at.is_none() {
-            return Ok(Vec::new());
-        }
+    ) -> Result<Vec<SampledRow>, StoreError> {
         let layout = self.layout().await?;
         let select = self.sample_query(&layout, sql::SOURCE_SCHEDULED, limit).await?;
-        self.list(select, |row| ScheduleSample::read(layout.key.read_id(row)?, row)).await
+        self.list(select, |row| SampledRow::read(layout.key.read_id(row)?, row)).await
     }
 
     /// Returns the id of the pending row that directly precedes each of these rows in its aggregate, if there is one.

@@ -1,4 +1,4 @@
--- Purpose: locks the rows that ordered_defer.sql will postpone, skipping any that are already locked.
+-- Purpose: locks NEW rows without reading them, as for ordered_defer.sql, and skips any that are already locked.
 -- Locks: the rows. It never waits, so two claims cannot deadlock.
 -- Index: the key on event_id.
 -- Guards: `status` = 'NEW'.

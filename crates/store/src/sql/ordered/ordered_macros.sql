@@ -16,20 +16,40 @@
 {row}."aggregate_id" = {of}."aggregate_id"
 -- ? aggregate_type: AND @same({row}."aggregate_type", {of}."aggregate_type")
 
+-- Whether a NEW row waits for a time that its producer has chosen, so that chains leave it out. A relay that moves a due time
+-- always sets `last_outcome` or `consign_delay`. Up to ten seconds (SCHEDULE_MIN in claim.rs) may be a clock that is ahead.
+
+-- @define is_scheduled(row)
+-- ? !delay: FALSE
+-- ? delay: COALESCE({row}."available_at" > @now AND {row}."last_outcome" IS NULL AND {row}.consign_delay IS NULL
+-- ? delay:     AND COALESCE({row}."attempts", 0) = 0
+-- ? delay:     AND @micros_between({row}."created_at", {row}."available_at") > 10000000, FALSE)
+
+-- A DEAD row with this lease token is older than its outbox's ordered mode, and blocks nothing (first_start.rs).
+
+-- @define unordered_token
+'00000000000000000000000000000001'
+-- @define is_in_order(row)
+({row}."lease_token" IS NULL OR {row}."lease_token" <> @unordered_token)
+
 -- Lookups in `idx_aggregate`, where the first entry of a status is the earliest. The redundant sort by aggregate_id makes both
 -- MySQL and MariaDB read that index in order. The hints prevent a scan of all SENDING or DEAD rows per row.
 
--- @define earliest_new(of, limit)
-SELECT earliest."event_id" AS event_id FROM "outbox_event" AS earliest @force_index("idx_aggregate")
-    WHERE @same_aggregate(earliest, {of}) AND earliest."status" = 'NEW'
-    ORDER BY earliest."aggregate_id", @aggregate_order(earliest)
+-- @define head_of(of)
+@earliest_new({of}, 1, TRUE)
+-- @define chain_of(of, limit)
+@earliest_new({of}, {limit}, NOT @is_scheduled(entry))
+-- @define earliest_new(of, limit, condition)
+SELECT entry."event_id" AS event_id FROM "outbox_event" AS entry @force_index("idx_aggregate")
+    WHERE @same_aggregate(entry, {of}) AND entry."status" = 'NEW' AND {condition}
+    ORDER BY entry."aggregate_id", @aggregate_order(entry)
     LIMIT {limit}
 -- @define has_sending_row(of)
 EXISTS (SELECT 1 FROM "outbox_event" AS sending @force_index("idx_aggregate")
     WHERE @same_aggregate(sending, {of}) AND sending."status" = 'SENDING')
 -- @define follows_dead(of, row)
 EXISTS (SELECT 1 FROM "outbox_event" AS dead @force_index("idx_aggregate")
-    WHERE @same_aggregate(dead, {of}) AND dead."status" = 'DEAD' AND @precedes(dead, {row}))
+    WHERE @same_aggregate(dead, {of}) AND dead."status" = 'DEAD' AND @precedes(dead, {row}) AND @is_in_order(dead))
 
 -- Whether an earlier DEAD event blocks the row. The aggregate is searched only if any row is DEAD.
 
@@ -46,7 +66,7 @@ EXISTS (SELECT 1 FROM "outbox_event" AS any_dead WHERE any_dead."status" = 'DEAD
 -- ? delay: COALESCE({row}."locked_until" = {row}."available_at" AND {row}.consign_delay IS NOT NULL, FALSE)
 -- ? !delay: FALSE
 
--- The last columns of a waiting row: its attempts, and whether a sweep ended the latest one.
+-- Two columns of a waiting row: its attempts, and whether a sweep ended the latest one.
 
 -- @define attempt_history(row)
 @integer(COALESCE({row}."attempts", 0)) AS attempts,
@@ -58,7 +78,11 @@ EXISTS (SELECT 1 FROM "outbox_event" AS any_dead WHERE any_dead."status" = 'DEAD
 -- @define link_columns(row)
 @micros_between(@now, {row}."available_at") AS wait_micros,
     @payload_size({row}."payload") AS payload_bytes,
-    @attempt_history({row})
+    @attempt_history({row}),
+    @last_error_of({row}) AS last_error
+-- @define last_error_of(row)
+-- ? last_error: @left(@text({row}."last_error"), 1024)
+-- ? !last_error: NULL
 
 -- The payload size of a row from a derived table. A driver either carries it through that table or looks it up afterwards.
 
@@ -79,11 +103,28 @@ CONCAT_WS('/',
 -- ? aggregate_type: {row}."aggregate_type",
     {row}."aggregate_id")
 
+-- The due rows that have waited longest.
+
+-- @define due_page
+SELECT @index_hint(waiting, "idx_pending")
+    "event_id", "aggregate_id", "attempts", "available_at", "created_at" @carried_size
+-- ? aggregate_type: , "aggregate_type"
+-- ? sequence: , "sequence"
+-- ? last_outcome: , "last_outcome"
+-- ? !last_outcome: , "locked_until"
+FROM "outbox_event" AS waiting
+WHERE "status" = 'NEW'
+    AND "available_at" <= @now
+    AND @usable_id("event_id")
+    @own_partitions(waiting)
+ORDER BY "available_at", "event_id"
+LIMIT :limit
+
 -- What precedes a branch of a UNION that has its own ORDER BY and LIMIT.
 
 -- @define union_branch
 
--- For tables without `idx_aggregate`: all NEW rows, each with its aggregate's first event, its place in the aggregate, and any
+-- For tables without `idx_aggregate`: all NEW rows, each with its aggregate's first event, its place in the chain, and any
 -- blocker. Payloads stay out of the sorts. An event without an aggregate is its own first event.
 
 -- @define by_aggregate
@@ -98,7 +139,8 @@ SELECT waiting."event_id" AS event_id,
     waiting.dead AS dead,
     @micros_between(@now, waiting."available_at") AS wait_micros,
     @looked_up_size(waiting) AS payload_bytes,
-    @attempt_history(waiting)
+    @attempt_history(waiting),
+    NULL AS last_error
 FROM (
     SELECT "event_id", "status", "attempts", "available_at", "aggregate_id"
 -- ? aggregate_type: , "aggregate_type"
@@ -107,12 +149,14 @@ FROM (
         , CASE WHEN "aggregate_id" IS NULL THEN "event_id"
             ELSE FIRST_VALUE("event_id") OVER (@by_aggregate ORDER BY "status" <> 'NEW', @aggregate_order(unfinished))
             END AS head
-        , ROW_NUMBER() OVER (@by_aggregate ORDER BY "status" <> 'NEW', @aggregate_order(unfinished)) AS place
+        , CASE WHEN NOT @is_scheduled(unfinished) THEN ROW_NUMBER()
+            OVER (@by_aggregate ORDER BY "status" <> 'NEW' OR @is_scheduled(unfinished), @aggregate_order(unfinished))
+            END AS place
         , CASE WHEN "aggregate_id" IS NULL THEN 0
             ELSE MAX(CASE WHEN "status" = 'SENDING' THEN 1 ELSE 0 END) OVER (@by_aggregate)
             END AS held
         , CASE WHEN "aggregate_id" IS NULL THEN 0
-            ELSE MAX(CASE WHEN "status" = 'DEAD' THEN 1 ELSE 0 END)
+            ELSE MAX(CASE WHEN "status" = 'DEAD' AND @is_in_order(unfinished) THEN 1 ELSE 0 END)
                 OVER (@by_aggregate ORDER BY @aggregate_order(unfinished) ROWS UNBOUNDED PRECEDING)
             END AS dead
     FROM "outbox_event" AS unfinished

@@ -3,25 +3,12 @@
 -- Index: `idx_pending`, then a few `idx_aggregate` entries per row.
 -- Guards: one statement, for one consistent snapshot. An event without an aggregate is its own first event.
 SELECT due."event_id" AS event_id,
-    COALESCE((@earliest_new(due, 1)), due."event_id") AS head,
+    COALESCE((@head_of(due)), due."event_id") AS head,
     @has_sending_row(due) AS held,
     @is_behind_dead(due) AS dead,
     0 AS wait_micros,
     @size_of(due) AS payload_bytes,
-    @attempt_history(due)
-FROM (
-    SELECT @index_hint(waiting, "idx_pending")
-        "event_id", "aggregate_id", "attempts", "available_at", "created_at" @carried_size
--- ? aggregate_type: , "aggregate_type"
--- ? sequence: , "sequence"
--- ? last_outcome: , "last_outcome"
--- ? !last_outcome: , "locked_until"
-    FROM "outbox_event" AS waiting
-    WHERE "status" = 'NEW'
-        AND "available_at" <= @now
-        AND @usable_id("event_id")
-        @own_partitions(waiting)
-    ORDER BY "available_at", "event_id"
-    LIMIT :limit
-) AS due
+    @attempt_history(due),
+    NULL AS last_error
+FROM (@due_page) AS due
 ORDER BY due."available_at", due."event_id";

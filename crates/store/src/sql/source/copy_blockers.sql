@@ -8,8 +8,8 @@ SELECT
 -- ? aggregate_type: @text("aggregate_type") AS aggregate_type,
 -- ? !aggregate_type: NULL AS aggregate_type,
     CASE WHEN "status" = 'DEAD' THEN 1 ELSE 0 END AS is_dead
-FROM "outbox_event"
--- ? block: WHERE "status" IN ('NEW', 'SENDING', 'DEAD')
+FROM "outbox_event" AS unfinished
+-- ? block: WHERE "status" IN ('NEW', 'SENDING', 'DEAD') AND ("status" <> 'DEAD' OR @is_in_order(unfinished))
 -- ? !block: WHERE "status" IN ('NEW', 'SENDING')
 -- ? listed: AND "aggregate_id" IN (:aggregate_ids) GROUP BY "aggregate_id", "status"
 -- ? listed aggregate_type: , "aggregate_type"

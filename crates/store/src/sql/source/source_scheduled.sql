@@ -1,4 +1,4 @@
--- Purpose: like scheduled_sample.sql, for the pending rows of a source table.
+-- Purpose: like blocker_sample.sql, for the pending rows of a source table.
 -- Needs: source_table
 -- Locks: none.
 -- Index: at most LIMIT entries of the index of the pending rows.
@@ -8,7 +8,8 @@ SELECT @source_id AS event_id,
 -- ? available_at: @printed(@available_at) AS due_at,
 -- ? !available_at: NULL AS due_at,
     @is_due_or_young AS is_ready,
-    FALSE AS is_postponed
+    FALSE AS has_attempts,
+    NULL AS last_error
 FROM @searched_table
 WHERE @is_unsent
 ORDER BY @sample_order

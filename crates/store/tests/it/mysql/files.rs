@@ -37,7 +37,7 @@ const INDEXED: [(&str, &str); 9] = [
          request_answer request_select result_adopt result_delete result_double \
          result_resolve result_select sent_purge settle_dead settle_delete settle_inspect settle_release \
          settle_postpone settle_retry settle_sent settle_sent_mixed sweep_dead sweep_return transaction_confirm transaction_forget \
-         transaction_put_off unpark parked_delete parked_skip_lock entry_update marker_sample waiting_wake",
+         transaction_put_off unpark parked_delete parked_skip_lock entry_update marker_sample unordered_mark waiting_wake",
     ),
     (
         "idx_pending",
@@ -149,7 +149,7 @@ async fn queries_by_due_time_stay_off_the_order_index(server: Server) {
     bench.run("CREATE INDEX idx_order ON outbox_event (status, sequence, available_at)").await;
     let statements = listed(bench.outbox()).await;
     let names = "claim_select event_count event_edge idle_poll ordered_page outbox_pending outbox_sample \
-                 outbox_waiting scheduled_sample sent_newest sent_page sent_range sent_range_count \
+                 outbox_waiting blocker_sample sent_newest sent_page sent_range sent_range_count \
                  sent_range_last";
     let mut failures = Vec::new();
     for name in names.split(' ') {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use consign_conformance::store::settlement::sent;
 use consign_core::relay::{DeadHead, Order};
 use consign_store::SourceOutbox;
-use consign_store::outbox::ordered::scheduled::find_scheduled_blockers;
+use consign_store::outbox::ordered::blockers::find_blockers;
 
 use super::{HOUR, assert_idle, insert, relay_of, site, states, table};
 use crate::append_only::{end_lease, names, send, settle, take};
@@ -66,6 +66,7 @@ async fn a_row_that_cannot_be_read_holds_back_its_aggregate(place: Place) {
     assert_eq!(send(&relay, 9).await, "a2*a3a4");
 }
 
+/// The due time of a source table may be the backoff of its former poller.
 async fn a_scheduled_row_is_named_and_blocks_until_it_is_deleted(place: Place) {
     let site = site(place).await;
     let relay = relay(&site).await;
@@ -73,7 +74,7 @@ async fn a_scheduled_row_is_named_and_blocks_until_it_is_deleted(place: Place) {
     site.run("UPDATE jobs SET due_at = '2037-01-01' WHERE id = 'a1'").await;
     assert_eq!(send(&relay, 9).await, "b1");
 
-    let found = find_scheduled_blockers(relay.outbox(), Some(&table()), Some("a2")).await.unwrap();
+    let found = find_blockers(relay.outbox(), Some(&table()), Some("a2")).await.unwrap();
     assert_eq!(found[0].event_id, "a1");
 
     site.run("DELETE FROM jobs WHERE id = 'a1'").await;

@@ -12,7 +12,7 @@ SELECT follower."event_id" AS event_id,
 FROM (
     SELECT head."event_id" AS head, link.event_id AS event_id
     FROM "outbox_event" AS head
-    JOIN LATERAL (@earliest_new(head, :length)) AS link
+    JOIN LATERAL (@chain_of(head, :length)) AS link
     WHERE head."event_id" IN (:heads)
 ) AS chain
 JOIN "outbox_event" AS follower ON follower."event_id" = chain.event_id

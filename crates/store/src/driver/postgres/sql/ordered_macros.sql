@@ -11,14 +11,15 @@
 (hashtextextended(@aggregate_name({row}) COLLATE "C", 0) & 2147483647) % :partition_count
     IN (SELECT @integer(unnest(string_to_array(:partitions, ','))))
 
--- The earliest rows of an aggregate that have a status.
+-- The earliest rows of an aggregate that have a status, and meet a condition on `entry`.
 --
 -- PostgreSQL has no index hints, and the statistics of an outbox usually say that no row is NEW or SENDING. With equality
 -- conditions, the planner may then read the whole backlog through `idx_pending`, or the whole table in order of `sequence`, for
 -- each lookup. Only `idx_aggregate` can serve this row comparison and order. The scan ends after `limit` rows, even if those
--- have a later status.
+-- have a later status. COALESCE hides the filter from the estimates: after ANALYZE of a backlog, the planner would expect so
+-- few matches that it scanned the whole table instead.
 
--- @define earliest(of, status, limit)
+-- @define earliest(of, status, limit, condition)
 (SELECT * FROM (
     SELECT entry."event_id", entry."status", entry."aggregate_id", entry."available_at", entry."attempts", entry."payload"
 -- ? aggregate_type: , entry."aggregate_type"
@@ -26,34 +27,40 @@
 -- ? !sequence: , entry."created_at"
 -- ? last_outcome: , entry."last_outcome"
 -- ? !last_outcome: , entry."locked_until"
+-- ? last_error: , entry."last_error"
     FROM "outbox_event" AS entry
     WHERE (entry."aggregate_id", entry."status") >= ({of}."aggregate_id", {status})
         AND entry."aggregate_id" <= {of}."aggregate_id"
--- ? aggregate_type: AND (entry."status" <> {status} OR @same(entry."aggregate_type", {of}."aggregate_type"))
+        AND COALESCE(entry."status" <> {status} OR {condition}
+-- ? aggregate_type: AND @same(entry."aggregate_type", {of}."aggregate_type")
+            , FALSE)
     ORDER BY entry."aggregate_id", entry."status", @aggregate_order(entry)
     LIMIT {limit}
 ) AS entry WHERE entry."status" = {status})
 
--- @define earliest_new(of, limit)
-SELECT earliest."event_id" FROM @earliest({of}, 'NEW', {limit}) AS earliest
+-- @define earliest_new(of, limit, condition)
+SELECT earliest."event_id" FROM @earliest({of}, 'NEW', {limit}, {condition}) AS earliest
 -- @define has_sending_row(of)
-EXISTS @earliest({of}, 'SENDING', 1)
+EXISTS @earliest({of}, 'SENDING', 1, TRUE)
 -- @define follows_dead(of, row)
-EXISTS (SELECT 1 FROM @earliest({of}, 'DEAD', 1) AS dead WHERE @precedes(dead, {row}))
+EXISTS (SELECT 1 FROM @earliest({of}, 'DEAD', 1, @is_in_order(entry)) AS dead WHERE @precedes(dead, {row}))
 
 -- Without the ORDER BY, a plan made for an empty table may search all of `idx_aggregate`.
 
 -- @define is_any_dead
 (SELECT TRUE FROM "outbox_event" WHERE "status" = 'DEAD' ORDER BY "available_at" LIMIT 1) IS NOT NULL
 
--- The chains of the rows `head`, for ordered_chain.sql and ordered_chains.sql.
+-- The chains of the rows `head`, for ordered_chain.sql and ordered_chains.sql. OFFSET keeps the planner from moving the lookup
+-- of `held` to each row of a chain.
 
 -- @define chains_of(length)
 SELECT follower."event_id" AS event_id,
     head."event_id" AS head,
-    @has_sending_row(head) AS held,
-    @is_behind_dead(follower) AS dead,
+    head.consign_held AS held,
+    FALSE AS dead, -- ? !block
+-- ? block: @precedes(dead, follower) AND dead."status" IS NOT NULL AS dead,
     @link_columns(follower)
-FROM head
-CROSS JOIN LATERAL @earliest(head, 'NEW', {length}) AS follower
+FROM (SELECT *, @has_sending_row(head) AS consign_held FROM head OFFSET 0) AS head
+-- ? block: LEFT JOIN LATERAL (SELECT * FROM @earliest(head, 'DEAD', 1, @is_in_order(entry)) AS dead WHERE @is_any_dead) AS dead ON TRUE
+CROSS JOIN LATERAL @earliest(head, 'NEW', {length}, NOT @is_scheduled(entry)) AS follower
 ORDER BY @aggregate_order(follower)

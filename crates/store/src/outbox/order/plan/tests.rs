@@ -56,6 +56,16 @@ fn a_head_outside_the_page_is_taken_before_its_followers() {
 }
 
 #[test]
+fn a_chain_ends_with_a_failed_row_unless_the_next_one_has_failed_too() {
+    let mut page = rows("a1", &["a1", "a2", "a3"]);
+    for (failed, taken) in [(0, ["a1"].as_slice()), (1, &["a1", "a2"]), (2, &["a1", "a2", "a3"])] {
+        page[failed].has_failed = true;
+
+        assert_eq!(ids(&plan(&page, &chains(std::slice::from_ref(&page)), limits(10))), taken);
+    }
+}
+
+#[test]
 fn nothing_passes_a_head_that_is_not_due() {
     let page = [row("a2", "a1"), row("b1", "b1"), row("a3", "a1")];
     let mut chain = rows("a1", &["a1", "a2", "a3"]);
@@ -143,10 +153,9 @@ fn a_chain_that_changed_since_the_page_was_read_is_skipped() {
     let held = rows("a1", &["a1", "a3"]).into_iter().map(|row| Waiting { held: true, ..row }).collect();
 
     let seen_sending = plan(&page, &chains(&[held]), limits(10));
-    let head_gone = plan(&page, &BTreeMap::from([("a1".to_owned(), rows("a3", &["a3"]))]), limits(10));
     let all_gone = plan(&page, &BTreeMap::new(), limits(10));
 
-    for plan in [seen_sending, head_gone, all_gone] {
+    for plan in [seen_sending, all_gone] {
         assert_eq!((ids(&plan), deferred(&plan)), (vec![], vec![]));
     }
 }

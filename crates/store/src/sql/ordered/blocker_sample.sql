@@ -1,4 +1,4 @@
--- Purpose: lists NEW events in their order, so that `status` and `trace` can name a scheduled event that holds back later ones.
+-- Purpose: lists unsent events in their order, so that `status` and `trace` can name an event that holds back later ones.
 -- Locks: none.
 -- Index: at most LIMIT entries of `idx_pending`, or `idx_aggregate` for one aggregate.
 -- Why: an event that is due :within a short time counts as ready, because short postponements leave no mark.
@@ -8,7 +8,8 @@ SELECT sampled."event_id" AS event_id,
 -- ? !aggregate_type: NULL AS aggregate_type,
     sampled.consign_due_at AS due_at,
     sampled.consign_ready AS is_ready,
-    sampled.consign_postponed AS is_postponed
+    sampled.consign_retried AS has_attempts,
+    sampled.consign_error AS last_error
 FROM (
     SELECT
 -- ? !by_key: @index_hint(listed, "idx_pending")
@@ -17,13 +18,14 @@ FROM (
 -- ? sequence: "sequence",
         @printed("available_at") AS consign_due_at,
         COALESCE("available_at" <= @after(@now, :within) OR @is_wakeable(listed), FALSE) AS consign_ready,
-        COALESCE("attempts" > 0
--- ? last_outcome: OR "last_outcome" IS NOT NULL
-            , FALSE) AS consign_postponed
-    FROM "outbox_event" AS listed
-    WHERE "status" = 'NEW'
+        COALESCE("attempts" > CASE WHEN "status" = 'NEW' THEN 0 ELSE 1 END, FALSE) AS consign_retried,
+        @last_error_of(listed) AS consign_error,
+        @is_scheduled(listed) AS consign_scheduled
+    FROM "outbox_event" AS listed @ignore_order_index
+    WHERE "status" IN ('NEW', 'SENDING')
 -- ? by_key: AND "aggregate_id" = (SELECT traced."aggregate_id" FROM "outbox_event" AS traced WHERE traced."event_id" = :id LIMIT 1)
-    ORDER BY listed."available_at", listed."event_id"
+    ORDER BY listed."status", listed."available_at", listed."event_id"
     LIMIT :limit
 ) AS sampled
+WHERE NOT sampled.consign_scheduled
 ORDER BY @aggregate_order(sampled);
