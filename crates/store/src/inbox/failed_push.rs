@@ -29,7 +29,7 @@ pub async fn delete_markers(inbox: &Inbox, consumer: &str, pushes: &[FailedPush]
 
     let select = query(&text(MARKER_OF_PUSHES))
         .set("consumer", format!("{consumer}:pushed"))
-        .list("keys", pushes.iter().flat_map(|push| [&push.key, &push.webhook_id]))
+        .list("keys", pushes.iter().map(|push| &push.key))
         .list("pushes", pushes.iter().map(|push| &push.webhook_id));
     let names = |row: &Row| -> Result<[Option<String>; 2], sqlx::Error> {
         Ok([row.get("business_key")?, if row.has("event_id") { row.get("event_id")? } else { None }])

@@ -33,7 +33,8 @@ async fn after_failed_pushes(database: Database, handling: &str) -> Deployment {
 }
 
 async fn failed_pushes_are_applied_once_by_the_new_statements(database: Database) {
-    let statement = "statement = [{ sql = 'INSERT INTO invoice VALUES (:event_id)' }]";
+    let statement =
+        "key = '{event_id}'\ncompare = []\nstatement = [{ sql = 'INSERT INTO invoice VALUES (:event_id)' }]";
     let deployment = after_failed_pushes(database, statement).await;
     let config = &deployment.config;
     deployment.run("CREATE TABLE invoice (event_id TEXT)").await;

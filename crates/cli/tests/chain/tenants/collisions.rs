@@ -59,25 +59,27 @@ async fn an_event_id_that_another_tenant_has_used_is_a_conflict() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_event_is_found_although_another_tenant_has_used_its_id() {
     let consumer = "[[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'all'\nkey = '{event_id}'\n\
-                    statement = [{ sql = 'INSERT INTO invoice VALUES (:event_id)' }]\n\
-                    [reconcile]\nverify_seconds = 1\n";
+                    statement = [{ sql = 'INSERT INTO invoice VALUES (:event_id)' }]\n";
     let deployment = tenants(Database::Sqlite, "[1, 2]", consumer).await;
     let config = &deployment.config;
     deployment.replace_in_config("t{each}-", "");
     deployment.run("CREATE TABLE invoice (event_id TEXT)").await;
     insert(&deployment, "outbox_1", "paid", "NEW").await;
     run_command(&["run", "--until-idle"], config).assert_success();
-    let mut running = Child::monitored("relay", config, &[]);
     insert(&deployment, "outbox_2", "paid", "NEW").await;
+    let mut running = Child::start("relay", config, &[]);
     super::until_sent(&deployment, "outbox_2", 1).await;
+    running.drain(WAIT_LIMIT).await;
 
     deployment.embedded_queue().run("DELETE FROM consign_queue_message").await;
 
-    running.until_metric("consign_unapplied_events", "kind=\"overdue\"", |events| events == 1).await;
     run_command(&["reconcile", "--grace", "0s"], config)
         .assert_stdout(3, &["neither the consumer's database"]);
     run_command(&["trace", "paid"], config)
         .assert_stdout(3, &["was applied by this event", "no marker of paid"]);
+    deployment.append_config("[reconcile]\nverify_seconds = 1");
+    let mut running = Child::monitored("relay", config, &[]);
+    running.until_metric("consign_unapplied_events", "kind=\"overdue\"", |events| events == 1).await;
     running.drain(WAIT_LIMIT).await;
 }
 

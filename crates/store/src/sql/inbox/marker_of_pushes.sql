@@ -7,5 +7,6 @@ FROM "consumed_operation"
 WHERE "consumer_name" = :consumer
     AND (
         "business_key" IN (:keys)
+        OR "business_key" IN (:pushes)
 -- ? event_id: OR @text("event_id") IN (:pushes)
     );
