@@ -14,6 +14,7 @@ from variants import VARIANTS
 
 CONFIG = """
 store = {{ url = "{url}"{schema} }}
+relay.mode = "competing"
 destination.main = {{ type = "embedded", path = "queues.db", queue = [{{ name = "q", bindings = ["#"] }}] }}
 route = [{{ event_type = "*", destination = "main" }}]
 consumer = [{{ name = "conformance", source = "main", queue = "q", push_to = "service" }}]

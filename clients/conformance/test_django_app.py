@@ -67,7 +67,10 @@ class Project:
         store = f'url = "{plain_url(database.url)}"' + ("" if database.is_mysql else f', schema = "{schema}"')
         consumer = 'name = "bookshop", push_to = "http://127.0.0.1:8000/"'
         (self.folder / "consign.toml").write_text(f"store = {{ {store} }}\nconsumer = [{{ {consumer} }}]\n")
-        subprocess.run([variable("BINARY"), "migrate"], cwd=self.folder, env={}, check=True)
+        # The app creates the indexes of both modes.
+        for mode in ("ordered", "exclusive"):
+            environment = {"CONSIGN__RELAY__MODE": mode}
+            subprocess.run([variable("BINARY"), "migrate"], cwd=self.folder, env=environment, check=True)
 
     def outbox_schemas(self) -> list[str]:
         sql = "SELECT schemaname FROM pg_tables WHERE tablename = 'outbox_event' ORDER BY 1"

@@ -1,6 +1,7 @@
 """Runs the tests that concern only Node, which are in node/src/tests and node/full/src."""
 
 import os
+import tomllib
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
@@ -55,6 +56,7 @@ def test_worker_finds_the_database_of_each_library(service: Service, tmp_path: P
 
 def test_worker_prints_the_same_config_as_in_python(tmp_path: Path) -> None:
     options: dict[str, Any] = {"concurrency": 3, "ordered": True, "timeout_seconds": 90, "retention_days": 9}
+    variants: list[dict[str, Any]] = [{}, options, {"ordered": False}]
     configs = []
 
     for program in (WORKERS[0], variants_python.WORKERS[0]):
@@ -63,12 +65,13 @@ def test_worker_prints_the_same_config_as_in_python(tmp_path: Path) -> None:
         database = Database("postgres", f"worker_{uuid4().hex[:12]}")
         try:
             with closing(Site(program, database, tmp_path / program.language)) as site:
-                configs.append([site.run("config", **each).stdout.read_text() for each in ({}, options)])
+                configs.append([site.run("config", **each).stdout.read_text() for each in variants])
         finally:
             database.drop()
 
     assert configs[0] == configs[1]
-    assert "ordered = true" in configs[0][1]
+    modes = [tomllib.loads(config)["relay"].get("mode") for config in configs[0]]
+    assert modes == [None, "ordered", "competing"]
 
 
 @pytest.mark.full

@@ -127,11 +127,11 @@ def test_concurrency_is_reached_and_not_exceeded(site: Site) -> None:
     assert sorted(site.effects()) == sorted(jobs)
 
 
-def test_ordered_event_waits_for_the_earlier_one_of_its_aggregate(site: Site) -> None:
+def test_event_waits_for_the_earlier_one_of_its_aggregate_in_order(site: Site) -> None:
     ordered = [site.emit(aggregate="a", **site.held), *(site.emit(aggregate="a") for _ in range(5))]
     other = site.emit(aggregate="b")
 
-    site.start(ordered=True, create_tables=True, timeout_seconds=PATIENT)
+    site.start(create_tables=True, timeout_seconds=PATIENT)
     site.until("the other aggregate", lambda: site.events()[other], "SENT")
     site.until_started(1)
 
@@ -139,6 +139,26 @@ def test_ordered_event_waits_for_the_earlier_one_of_its_aggregate(site: Site) ->
     site.release()
     site.until_all_sent()
     assert site.effects() == [other, *ordered]
+
+
+def test_worker_needs_the_index_for_its_order_unless_it_gives_the_order_up(site: Site) -> None:
+    index = "outbox_event_aggregate_id_status_sequence_aggregate_type_idx"
+    site.database.execute(
+        f"DROP INDEX idx_aggregate ON {site.prefix}outbox_event"
+        if site.database.is_mysql
+        else f"DROP INDEX {site.prefix}{index}"
+    )
+    held, later = site.emit(aggregate="a", **site.held), site.emit(aggregate="a")
+
+    refused = site.start()
+    assert refused.wait() == 1
+    assert "lacks the index on aggregates" in refused.output
+
+    site.start(ordered=False, timeout_seconds=PATIENT)
+    site.until("the later event", lambda: site.events()[later], "SENT")
+    site.release()
+    site.until_all_sent()
+    assert site.effects() == [later, held]
 
 
 def test_handler_that_exceeds_the_timeout_is_applied_once(site: Site) -> None:

@@ -75,8 +75,8 @@ def test_page_quotes_the_listeners_example(page: str, example: str) -> None:
 @pytest.mark.parametrize(
     ("recipe", "flags", "is_ordered"),
     [
-        pytest.param(OWN_TABLE, "", False, id="own"),
-        pytest.param(OWN_TABLE, "--ordered yes", True, id="own-ordered"),
+        pytest.param(OWN_TABLE, "--ordered no", False, id="own"),
+        pytest.param(OWN_TABLE, "", True, id="own-ordered"),
         pytest.param(SOURCE_TABLE, "--ordered no", False, id="source"),
         pytest.param(SOURCE_TABLE, "", True, id="source-ordered"),
     ],

@@ -98,7 +98,7 @@ const EXCLUSIVE: Mode = Mode { name: "exclusive", config: "[relay]\nmode = 'excl
 const COMPETING: Mode = Mode {
     name: "competing",
     schema: None,
-    config: "",
+    config: "[relay]\nmode = 'competing'\n",
     insert_into: "outbox_event (event_id, aggregate_type, aggregate_id, event_type, payload)",
     pending: "outbox_event WHERE status <> 'SENT'",
 };

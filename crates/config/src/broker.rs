@@ -7,6 +7,7 @@
 //! - `<name>/open.rs`: its implementation of [`BrokerConfig`], which converts the config to the adapter's options.
 //!   Every request to a broker is made by the adapter, in `consign_broker`.
 
+use consign::service::assembly::Receiver;
 use consign_core::relay::RelaySettings;
 use toml::Spanned;
 use toml::de::DeValue;
@@ -47,11 +48,12 @@ use route_target::RouteTarget;
 /// Declares the destination types, and generates `DestinationConfig`, `RawBroker` and `TYPES` from them.
 /// Each entry has the value of `type`, the variant with its config, the module, and what its consumers read.
 ///
+/// `orders` tells from the keys and a route key what the destination needs to keep the order of events.
 /// `batches_if` tests whether these keys select a client with large batches, which needs a larger `relay.window`. A
 /// type with `if "feature"` has its keys in every build, but works only in a build with that cargo feature.
 macro_rules! brokers {
     ($(
-        $name:literal => $variant:ident($config:ty) in $module:ident reads $reads:ident
+        $name:literal => $variant:ident($config:ty) in $module:ident reads $reads:ident orders($orders:expr)
         $(batches_if($batches:expr))? $(if $feature:literal)?,
     )*) => {
         /// A validated `[destination.NAME]`. It dereferences to [`BrokerConfig`].
@@ -120,6 +122,15 @@ macro_rules! brokers {
                 }
             }
 
+            pub fn receiver(&self, route_key: &str) -> Receiver {
+                match self {
+                    $(Self::$variant(keys) => {
+                        let classify: fn(&$module::keys::Keys, &str) -> Receiver = $orders;
+                        classify(keys, route_key)
+                    })*
+                }
+            }
+
             /// Validates the section at `key`.
             pub fn read(self, checker: &mut Checker<'_>, key: &str, relay: &RelaySettings) -> Option<DestinationConfig> {
                 match self {$(
@@ -151,13 +162,28 @@ pub(crate) fn explain_missing_feature(subject: &str, feature: &str) -> String {
 }
 
 brokers! {
-    "rabbitmq" => RabbitMq(rabbitmq::RabbitMqConfig) in rabbitmq reads Queues,
-    "rocketmq" => RocketMq(rocketmq::RocketMqConfig) in rocketmq reads Groups batches_if(|keys| keys.url.is_none()),
-    "kafka" => Kafka(kafka::KafkaConfig) in kafka reads Groups batches_if(|_| true) if "kafka",
-    "sqs" => Sqs(sqs::AwsConfig) in sqs reads Queues if "aws",
-    "sns" => Sns(sqs::AwsConfig) in sns reads Queues if "aws",
-    "embedded" => Embedded(embedded::EmbeddedConfig) in embedded reads Queues,
-    "http" => Http(consign::effects::Options) in http reads Nothing,
+    "rabbitmq" => RabbitMq(rabbitmq::RabbitMqConfig) in rabbitmq reads Queues orders(|_, _| Receiver::SequentialBroker),
+    "rocketmq" => RocketMq(rocketmq::RocketMqConfig) in rocketmq reads Groups orders(|keys, _| rocketmq::receiver(keys))
+        batches_if(|keys| keys.url.is_none()),
+    "kafka" => Kafka(kafka::KafkaConfig) in kafka reads Groups orders(|_, _| Receiver::SequentialBroker)
+        batches_if(|_| true) if "kafka",
+    "sqs" => Sqs(sqs::AwsConfig) in sqs reads Queues
+        orders(|keys, key| aws_receiver(key, keys.queue.iter().map(|it| it.name.as_deref()))) if "aws",
+    "sns" => Sns(sqs::AwsConfig) in sns reads Queues
+        orders(|keys, key| aws_receiver(key, keys.topic.iter().map(|it| it.name.as_deref()))) if "aws",
+    "embedded" => Embedded(embedded::EmbeddedConfig) in embedded reads Queues orders(|_, _| Receiver::SequentialBroker),
+    "http" => Http(consign::effects::Options) in http reads Nothing orders(|_, _| Receiver::ThirdParty),
+}
+
+/// On SQS and SNS, only a FIFO queue or topic keeps an order, and its name says so. A route key that depends on the
+/// event can lead to any of the `declared` names.
+fn aws_receiver<'a>(key: &str, declared: impl Iterator<Item = Option<&'a str>>) -> Receiver {
+    let is_fifo = |name: &str| name.strip_suffix(".fifo").is_some();
+    if is_fifo(key) || key.contains('{') && declared.flatten().any(is_fifo) {
+        Receiver::FifoBroker
+    } else {
+        Receiver::UnorderedBroker
+    }
 }
 
 impl RawBroker {

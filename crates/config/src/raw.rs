@@ -286,11 +286,11 @@ sections! {
     pub struct RawRelay {
         /// The relay's name in database records and logs.
         pub name: String = "relay".into(),
-        /// `"competing"`: all relays publish, in no particular order. [`"ordered"`](../guides/ordering.md):
-        /// each aggregate's events are published one at a time.
-        /// [`"exclusive"`](../guides/ordering.md#exclusive-mode): one leader publishes, with one write per event, and
-        /// [in order](../behaviour/order.md) unless an event fails or is delayed.
-        pub mode: String = "competing".into(),
+        /// [`"exclusive"`](../guides/ordering.md#exclusive-mode): one leader publishes, in order unless an event fails.
+        /// [`"ordered"`](../guides/ordering.md#ordered-mode): each aggregate's events are published one at a time.
+        /// `"competing"`: all relays publish, in no order. Default:
+        /// [the mode that keeps the order](../guides/ordering.md#the-default-mode).
+        pub mode: Option<String>,
         /// Ordered mode: with `"block"`, a DEAD event blocks the later events of its aggregate until you
         /// requeue or discard it. `"skip"` publishes them.
         pub on_dead: String = "block".into(),

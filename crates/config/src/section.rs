@@ -2,7 +2,7 @@
 //!
 //! A module is named after its section, with these exceptions:
 //!
-//! - `store` also has `[inbox]`, `other_service` has `[database.NAME]`, and `attempts` has a part of `[relay]`.
+//! - `store` also has `[inbox]`, `other_service` has `[database.NAME]`, and `attempts` and `mode` have parts of `[relay]`.
 //! - `envelope` has the keys that all types of destination share.
 //! - `push`, `horizon` and `order` combine several sections: into the destinations and routes of `push_to`, the time for
 //!   which duplicates can arrive, and the order that the config promises.
@@ -21,8 +21,8 @@ use crate::checker::Checker;
 use crate::parsing::text::Limit;
 use crate::raw::{Raw, RawConsumer, RawRoute};
 use crate::{
-    AttemptConfig, Config, Database, DestinationConfig, Horizon, InboxConfig, OutboxConfig, RelayConfig,
-    SetupConfig, StoreConfig, Written, consumer, outbox, reconcile,
+    AttemptConfig, Config, DestinationConfig, Horizon, InboxConfig, OutboxConfig, RelayConfig, SetupConfig,
+    StoreConfig, Written, consumer, outbox, reconcile,
 };
 
 mod api;
@@ -32,6 +32,7 @@ mod destination;
 pub mod envelope;
 pub mod filter;
 pub mod horizon;
+pub mod mode;
 pub mod order;
 pub mod other_service;
 pub mod push;
@@ -48,7 +49,7 @@ pub mod transaction;
 pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
     let former_names = consumer::former_name::apply(checker, &mut raw);
     let has_each = raw.outbox.iter().any(|outbox| outbox.each.is_some());
-    let written = complete_defaults(checker, &mut raw);
+    let mut written = complete_defaults(checker, &mut raw);
 
     let store = store::read_store(checker, raw.store.take());
     if let Some(store) = &store {
@@ -56,7 +57,9 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
     }
     let (outboxes, inbox) = read_tables(checker, &mut raw, store.as_ref());
 
-    let (relay, attempts) = read_relay(checker, &mut raw, store.as_ref(), &outboxes);
+    let mode = mode::read_mode(checker, &raw, store.as_ref(), &outboxes);
+    written.record_mode(mode);
+    let (relay, attempts) = read_relay(checker, &mut raw, mode, store.as_ref(), &outboxes);
 
     let databases: Vec<String> = raw.database.keys().cloned().collect();
     let databases: Vec<&str> = databases.iter().map(String::as_str).collect();
@@ -141,35 +144,22 @@ fn read_tables(
     let inbox = store::read_inbox(checker, take(&mut raw.inbox));
 
     horizon::check_sent_retention(checker, &outboxes, &inbox);
-    outbox::source::check(checker, &outboxes, &raw.relay.mode);
+    outbox::source::check(checker, &outboxes, raw.relay.mode.as_deref().unwrap_or_default());
     (outboxes, inbox)
 }
 
-/// Reads `[relay]` and `[retry]`, and fits the mode to the tables.
+/// Reads `[retry]`, and the rest of `[relay]`.
 fn read_relay(
     checker: &mut Checker<'_>,
     raw: &mut Raw,
+    mode: mode::Mode,
     store: Option<&StoreConfig>,
     outboxes: &[OutboxConfig],
 ) -> (RelayConfig, AttemptConfig) {
-    // A source table always has a leader, so with only such tables the mode is exclusive.
-    if raw.relay.mode == "competing" && outboxes.iter().all(|outbox| outbox.append_only.is_some()) {
-        raw.relay.mode = "exclusive".into();
-    }
-
-    let attempts = attempts::read_attempts(checker, &raw.relay);
+    let attempts = attempts::read_attempts(checker, &raw.relay, mode.choice);
     let retry = retry::read_policy(checker, take(&mut raw.retry));
     relay::check_listen_channel(checker, &raw.relay, store, outboxes);
-    let relay = relay::read_relay(checker, take(&mut raw.relay), retry);
-
-    let is_sqlite = store.is_some_and(|store| matches!(store.database, Database::Sqlite { .. }));
-    if relay.exclusive && checker.has("relay.mode") && is_sqlite {
-        checker.reject(
-            "relay.mode",
-            "\"exclusive\" requires a database server: with SQLite, use \"ordered\" to keep the order of events",
-        );
-    }
-    (relay, attempts)
+    (relay::read_relay(checker, take(&mut raw.relay), mode, retry), attempts)
 }
 
 fn read_retry_policies(

@@ -9,6 +9,7 @@ use super::*;
 
 mod aws;
 mod dashboard;
+mod default_order;
 mod each;
 mod editor;
 mod environment;

@@ -9,11 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use consign::service::assembly::ModeChoice;
 use serde_json::Value;
 
 use crate::broker::RawBroker;
 use crate::checker::Checker;
 use crate::raw::Raw;
+use crate::section::mode::Mode;
 use crate::section::push::direct::is_direct;
 use crate::{Config, Sharing};
 
@@ -97,11 +99,17 @@ impl Written {
             values: flat(&value),
             outboxes: outboxes.collect(),
             push_outbox,
-            has_leader: raw.relay.mode == "exclusive" || has_source_table,
+            has_leader: has_source_table,
             provider_secret_files: signing_files
                 .chain(brokers.flat_map(RawBroker::provider_secret_files))
                 .collect(),
         }
+    }
+
+    /// Records the mode in effect, so that a reload notices a change of the default.
+    pub(crate) fn record_mode(&mut self, mode: Mode) {
+        self.values.insert("relay.mode".into(), Value::from(mode.word()).to_string());
+        self.has_leader |= mode.choice == ModeChoice::Exclusive;
     }
 
     /// Records the entry that each outbox comes from, which the raw config no longer shows once `each` is expanded.

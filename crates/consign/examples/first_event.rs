@@ -21,7 +21,6 @@ async fn main() -> anyhow::Result<()> {
     sqlx::query("CREATE TABLE IF NOT EXISTS payment (order_id INTEGER)").execute(&pool).await?;
     sqlx::query("CREATE TABLE IF NOT EXISTS award (order_id INTEGER)").execute(&pool).await?;
 
-    // By default, events are published in no particular order.
     let consign = Consign::new(&pool)
         .embedded("queue.db")
         .consumer("points", "OrderPaid", |paid: &OrderPaid| format!("order:{}:paid", paid.order), award)

@@ -30,7 +30,6 @@
 //! let pool = sqlx::MySqlPool::connect("mysql://shop:secret@localhost/shop").await?;
 //! let mut consign = consign::Consign::new(&pool)
 //!     .rabbitmq("amqp://guest:guest@localhost", "orders") // the routing key is the event type
-//!     .exclusive() // publishes the events of each aggregate in order; needs a database server
 //!     .create_tables()
 //!     .declare_queues()
 //!     .start()
@@ -96,7 +95,6 @@
 //! let consign = Consign::new(&pool)
 //!     .rabbitmq("amqp://guest:guest@localhost", "orders")
 //!     .consumer("points", "OrderPaid", |paid: &OrderPaid| format!("order:{}:paid", paid.order), award)
-//!     .exclusive() // this service runs a relay too
 //!     .create_tables()
 //!     .declare_queues()
 //!     .start()

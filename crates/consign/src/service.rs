@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::ports::StoreError;
-use consign_core::relay::{Order, RelaySettings};
+use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_store::SourceTable;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
@@ -40,8 +40,8 @@ mod subscription;
 mod tables;
 
 use assembly::{
-    AnyConsumer, ConsumerSpec, InboxSpec, RelayMode, RelayOptions, RelaySpec, Service, ServiceSpec,
-    SharedFilter,
+    AnyConsumer, ConsumerSpec, InboxSpec, ModeChoice, ModeOrigin, Receiver, RelayMode, RelayOptions,
+    RelaySpec, Service, ServiceSpec, SharedFilter, TableKind, default_mode,
 };
 use broker::{BrokerNeeds, ChosenBroker};
 pub use running::{Drained, Halted, Running};
@@ -51,8 +51,10 @@ use tables::ServiceTables;
 
 /// Builds a relay and its consumers: choose a broker, add consumers, then call [`start`](Self::start).
 ///
-/// **By default, events are published in no particular order.** To keep the order of each aggregate, call
-/// [`exclusive`](Self::exclusive), or pass [`RelaySettings::ordered`] to [`relay_settings`](Self::relay_settings).
+/// **By default, the events of each aggregate are published in order**: in exclusive mode from a database server to
+/// RabbitMQ, Kafka or the embedded queue, and in ordered mode from SQLite or to a destination of your own. RocketMQ and
+/// HTTP calls get no order by default. To state a mode, call [`exclusive`](Self::exclusive) or
+/// [`competing`](Self::competing), or pass [`RelaySettings::ordered`] to [`relay_settings`](Self::relay_settings).
 #[must_use = "nothing runs before `start`"]
 pub struct Consign<DB: Supported> {
     pool: Pool<DB>,
@@ -67,7 +69,8 @@ pub struct Consign<DB: Supported> {
     relay: Option<RelaySettings>,
     payload_bytes_max: Option<u64>,
     filter: SharedFilter,
-    exclusive: bool,
+    /// `None` selects the default, unless `relay` selects ordered mode.
+    mode: Option<ModeChoice>,
     is_single_writer: bool,
     source: Option<SourceTable>,
     periods: RetentionPeriods,
@@ -118,6 +121,9 @@ pub enum StartError {
     /// The relay is set to keep an order that the database's engine breaks.
     #[error("{0}")]
     Engine(String),
+    /// The service must state a mode, or the outbox lacks the index that its mode needs.
+    #[error("{0}")]
+    Mode(String),
     /// The broker URL is invalid.
     #[cfg(feature = "rabbitmq")]
     #[error(transparent)]
@@ -171,7 +177,7 @@ impl<DB: Supported> Consign<DB> {
             relay: None,
             payload_bytes_max: None,
             filter: SharedFilter::default(),
-            exclusive: false,
+            mode: None,
             is_single_writer: false,
             source: None,
             periods: RetentionPeriods::default(),
@@ -257,7 +263,7 @@ impl<DB: Supported> Consign<DB> {
     }
 
     /// Replaces the default relay settings, for example with [`RelaySettings::ordered`]. They are used as
-    /// given, so set `window` to 4000 for Kafka to keep its default.
+    /// given, so set `window` to 4000 for Kafka to keep its default. Settings without an order state no mode.
     pub fn relay_settings(self, settings: RelaySettings) -> Self {
         Self { relay: Some(settings), ..self }
     }
@@ -275,10 +281,17 @@ impl<DB: Supported> Consign<DB> {
     }
 
     /// Selects exclusive mode: one instance of the service publishes while the others stand by. That saves a
-    /// database write per event, and keeps the order of each aggregate if the table was created for this mode. Only
-    /// failed attempts are logged. [`start`](Self::start) fails on SQLite, and with [`RelaySettings::ordered`].
+    /// database write per event, and keeps the order of each aggregate. Only failed attempts are logged.
+    /// [`start`](Self::start) fails on SQLite, on a table without the order index, and with [`RelaySettings::ordered`].
     pub fn exclusive(mut self) -> Self {
-        self.exclusive = true;
+        self.mode = Some(ModeChoice::Exclusive);
+        self
+    }
+
+    /// Selects competing mode, which gives up the order of events: all instances of the service publish, and the outbox
+    /// needs no further index. [`RelaySettings::ordered`] overrides this.
+    pub fn competing(mut self) -> Self {
+        self.mode = Some(ModeChoice::Competing);
         self
     }
 
@@ -441,7 +454,7 @@ impl<DB: Supported> Consign<DB> {
         if let Err(error) = check_wildcards(&self.subscriptions) {
             tracing::error!(%error, "the messages for a wildcard will be parked as unhandled");
         }
-        if self.exclusive
+        if self.mode == Some(ModeChoice::Exclusive)
             && (options.settings.order != Order::Competing || DB::URL_SCHEMES.contains(&"sqlite"))
         {
             return Err(StartError::Exclusive);
@@ -461,20 +474,42 @@ impl<DB: Supported> Consign<DB> {
     /// Returns the resolved settings of the relay. Public only so that a test can compare them with a config's.
     #[doc(hidden)]
     pub fn relay_options(&self) -> RelayOptions {
-        let settings = match (&self.relay, &self.broker) {
-            (Some(settings), _) => settings.clone(),
-            #[cfg(feature = "kafka")]
-            (None, Some(ChosenBroker::Kafka { .. })) => {
-                RelaySettings { window: KAFKA_WINDOW, ..RelaySettings::default() }
-            }
-            (None, _) => RelaySettings::default(),
+        let (choice, origin) = self.choose_mode();
+        let defaults = match choice {
+            ModeChoice::Ordered => RelaySettings::ordered(DeadHead::Block),
+            ModeChoice::Competing | ModeChoice::Exclusive => RelaySettings::default(),
         };
-        let mode = RelayMode::select(settings.order, self.exclusive, self.source.as_ref());
+        let settings = match (&self.relay, &self.broker) {
+            (Some(settings), _) if origin == ModeOrigin::Stated => settings.clone(),
+            (Some(settings), _) => RelaySettings { order: defaults.order, ..settings.clone() },
+            #[cfg(feature = "kafka")]
+            (None, Some(ChosenBroker::Kafka { .. })) => RelaySettings { window: KAFKA_WINDOW, ..defaults },
+            (None, _) => defaults,
+        };
+
+        let mode = RelayMode::select(settings.order, choice == ModeChoice::Exclusive, self.source.as_ref());
         let mut options = RelayOptions::new(&self.name, &self.name, mode, settings);
+        options.mode_origin = origin;
         options.retention = self.periods;
         options.payload_bytes_max = self.payload_bytes_max;
         options.is_single_writer = self.is_single_writer;
         options
+    }
+
+    /// Returns the stated mode, or else the default. Competing mode stands in for one that is undecided.
+    fn choose_mode(&self) -> (ModeChoice, ModeOrigin) {
+        let is_ordered = self.relay.as_ref().is_some_and(|settings| settings.order != Order::Competing);
+        if let Some(stated) = is_ordered.then_some(ModeChoice::Ordered).or(self.mode) {
+            return (stated, ModeOrigin::Stated);
+        }
+
+        let calls = self.tables.records_calls.then_some(Receiver::ThirdParty);
+        let receivers: Vec<_> = self.broker.iter().map(ChosenBroker::receiver).chain(calls).collect();
+        let table = TableKind::of(self.source.as_ref(), DB::URL_SCHEMES.contains(&"sqlite"));
+        match default_mode(&receivers, &[table]) {
+            Some(choice) => (choice, ModeOrigin::Default),
+            None => (ModeChoice::Competing, ModeOrigin::Undecided),
+        }
     }
 
     /// Checks the consumers and tables as `start` does. Returns the inbox and the service's name.
@@ -483,9 +518,10 @@ impl<DB: Supported> Consign<DB> {
     ) -> Result<(Inbox<consign_store::Inbox<DB::Backend>>, &str), StartError> {
         check(&self.subscriptions)?;
         check_wildcards(&self.subscriptions)?;
-        // No relay runs, so the test needs neither a leader nor an append-only table.
+        // No relay runs, so the test needs no leader, no index of a mode and no append-only table.
         let mut options = self.relay_options();
         options.mode = RelayMode::select(options.settings.order, false, None);
+        options.mode_origin = ModeOrigin::Stated;
         let (_, inbox) = self.tables.open(&self.pool, &options, true).await?;
         Ok((Inbox::new(inbox.expect("a service that consumes has an inbox")), &self.name))
     }

@@ -10,7 +10,7 @@
 //!   `changes` notices a renamed consumer, a changed key, and a route that takes events from a queue.
 //!   `derived_ids` matches the records that have RocketMQ's message id.
 //! - Setup: `relayed_tables` records where each outbox's events go, and `schema_layout` finds an outbox that no relay reads.
-//!   `exclusive_order` finds an outbox whose order exclusive mode cannot keep.
+//!   `relay_mode` finds an outbox that lacks what its mode needs.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, `when` parses
 //!   times, `readiness` defines the lines of `/readyz`, `owner` addresses commands to the right service, and
 //!   [`output`] prints. `lookup_errors` classifies the errors of queries.
@@ -23,7 +23,6 @@ mod derived_ids;
 pub mod doctor;
 pub mod dry_run;
 pub mod effects;
-pub mod exclusive_order;
 pub mod external;
 pub mod horizon;
 pub mod idle;
@@ -38,6 +37,7 @@ pub mod push_replay;
 pub mod reach;
 pub mod readiness;
 pub mod reconcile;
+pub mod relay_mode;
 pub mod relayed_tables;
 pub mod retry;
 pub mod schema_layout;

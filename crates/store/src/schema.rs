@@ -22,6 +22,7 @@ use crate::findings::missing_columns_fix;
 use crate::flag::{Flag, enabled_flags};
 use crate::inbox::findings::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED};
 use crate::outbox::order::{index_flag, index_holds_type};
+use crate::outbox::order_index::OrderIndex;
 use crate::outbox::ordered::aggregate_index;
 use crate::outbox::prepared::PADDING_COLUMN;
 use crate::outbox::relay::attempts::INLINE_COLUMNS;
@@ -127,8 +128,7 @@ impl<D: Backend> Schema<D> {
         self
     }
 
-    /// Gives a new outbox the order index, with which exclusive mode keeps the order of events. Existing tables and
-    /// SQLite are not affected.
+    /// Adds the order index, which exclusive mode needs. SQLite and a table that cannot use the index are not affected.
     #[must_use]
     pub fn with_exclusive(mut self) -> Self {
         self.tables.exclusive = true;
@@ -447,6 +447,10 @@ impl SelectedTables {
         };
         present.extend(index.map(|flag| flag.name().to_owned()));
 
+        let lacks_order_index =
+            self.exclusive && OrderIndex::read(session, mapping, shape).await? == OrderIndex::Missing;
+        present.extend(enabled_flags([(Flag::ORDER_INDEX, lacks_order_index)]));
+
         // `visible` keeps the new columns from being hidden, where a hidden timestamp would get NULL instead of
         // the current time. `untyped` omits `aggregate_type` from an index that would be too long.
         let visible =
@@ -470,14 +474,20 @@ impl SelectedTables {
         present.extend(bookkeeping.iter().copied().filter(need_not_add).map(str::to_owned));
 
         let mut wanted = bookkeeping.iter().copied().chain([Flag::IDX_PENDING.name()]);
-        if index.is_none() && !gains_columns && wanted.all(|name| present.contains(name)) {
+        if index.is_none()
+            && !lacks_order_index
+            && !gains_columns
+            && wanted.all(|name| present.contains(name))
+        {
             return Ok(Vec::new());
         }
 
         let indexes = session.indexes(mapping.table()).await?;
-        for (name, taken) in
-            [("idx_pending", Flag::IDX_PENDING_TAKEN), ("idx_aggregate", Flag::IDX_AGGREGATE_TAKEN)]
-        {
+        for (name, taken) in [
+            ("idx_pending", Flag::IDX_PENDING_TAKEN),
+            ("idx_aggregate", Flag::IDX_AGGREGATE_TAKEN),
+            ("idx_order", Flag::IDX_ORDER_TAKEN),
+        ] {
             let actual_name = names.get(name).map_or(name, Identifier::as_str);
             if indexes.iter().all(|index| !index.name.eq_ignore_ascii_case(actual_name)) {
                 continue;

@@ -141,7 +141,7 @@ impl Database {
         Ok(())
     }
 
-    /// Replaces an outbox with an empty one. `migrate` gives the order index only to a new table in exclusive mode.
+    /// Replaces an outbox with an empty one.
     pub async fn recreate_outbox(&self, table: &str, has_order_index: bool) -> anyhow::Result<()> {
         self.drop_tables(&[table]).await?;
         let schema = Schema::new(self.store()).with_outbox(mapping(table)?, PayloadColumn::Json);

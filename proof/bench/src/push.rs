@@ -140,7 +140,7 @@ impl Bench<'_> {
     fn start(&self, command: &str, sections: &str) -> anyhow::Result<RelayProcess> {
         let limits = numbers(self.config);
         let own = format!(
-            "[[outbox]]\ntable = \"{NAME}\"\n[relay]\nname = \"{NAME}\"\nattempt_days = 36500\n{limits}"
+            "[[outbox]]\ntable = \"{NAME}\"\n[relay]\nmode = \"competing\"\nname = \"{NAME}\"\nattempt_days = 36500\n{limits}"
         );
         let (mut command, folder) = on_store(command, self.config, &(own + sections))?;
         command.env(Scratch::URL, &self.queue.scratch.url);

@@ -87,6 +87,7 @@ pub fn program(
     sections: &str,
 ) -> anyhow::Result<(Command, tempfile::TempDir)> {
     let Task { table, relay } = task;
+    let relay = competing_unless_stated(relay);
     let outbox =
         format!("[[outbox]]\nname = \"{}\"\ntable = \"{table}\"\n[relay]\n{relay}\n", queue.scratch.name);
     let sections = outbox + &numbers(config) + &queue.sections() + sections;
@@ -126,6 +127,12 @@ pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(
         .stdin(Stdio::null())
         .kill_on_drop(true);
     Ok((command, folder))
+}
+
+/// Adds competing mode to lines for `[relay]` that state none. The figures must not depend on the user's broker, as the
+/// default mode does.
+pub fn competing_unless_stated(lines: &str) -> String {
+    if lines.contains("mode = ") { lines.into() } else { format!("{lines}\nmode = \"competing\"") }
 }
 
 /// Returns the configured limits and timeouts as lines for `[relay]`.

@@ -22,10 +22,15 @@ export function renderConfig(
   const timeout = wholeSeconds(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
   const concurrency = options.concurrency ?? DEFAULT_CONCURRENCY;
   const heldRows = Math.max(HELD_ROWS_MIN, HELD_ROWS_PER_HANDLER * concurrency);
-  // In ordered mode, the workers divide the aggregates instead.
-  const sharing = options.ordered
-    ? { mode: "ordered" }
-    : { sweep_delay_seconds: 0, held_rows: heldRows < USUAL_HELD_ROWS ? heldRows : undefined };
+  const competing = {
+    mode: "competing",
+    sweep_delay_seconds: 0,
+    held_rows: heldRows < USUAL_HELD_ROWS ? heldRows : undefined,
+  };
+  // Without the option, consign chooses ordered mode, and refuses a table that lacks its index.
+  const ordered = { mode: options.ordered ? "ordered" : undefined };
+  // In ordered mode, the workers divide the aggregates instead of holding few rows.
+  const sharing = options.ordered === false ? competing : ordered;
 
   return [
     section("[store]", {
@@ -44,7 +49,6 @@ export function renderConfig(
       name,
       push_to: pushUrl,
       concurrency,
-      ordered: options.ordered ? true : undefined,
       signing_files: [KEY_FILE],
     }),
   ].join("\n");

@@ -12,7 +12,7 @@ const RETENTION_DAYS_MAX = 36_500;
 export interface WorkerOptions {
   /** How many handlers run at once, 1 to 1000. The pool needs one connection more. Default: 8. */
   concurrency?: number;
-  /** Delivers an event only after the previous event of its aggregate has succeeded. */
+  /** False gives up the order. By default, an event waits for the previous event of its aggregate. */
   ordered?: boolean;
   /** How long a handler may run before its event is retried, or a shutdown ends it. Default: 15000. */
   timeoutMs?: number;

@@ -10,7 +10,7 @@
 //! 4. `other_services` checks that the outbox is not another service's, and `own_table` proposes a separate one.
 //!
 //! The steps share `arguments` (the flags), `draft` (the text so far, and the prompts), `existing` (the definition of a
-//! table), `mode` (the choice of the relay mode) and `replaced` (the config that `--force` replaces).
+//! table), `mode` (the relay mode) and `replaced` (the config that `--force` replaces).
 
 mod arguments;
 mod broker;
@@ -68,6 +68,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     ensure!(folder(file).is_dir(), "the directory of {} does not exist: create it", file.display());
 
     let mut draft = Draft::new(file, arguments.yes);
+    draft.keeps_order = arguments.ordered.as_deref() != Some("no");
     let question = "What is the database's URL (postgres://…, mysql://… or sqlite:FILE)?";
     let mut url = draft.ask(arguments.database.as_deref(), question, "--database URL", None)?;
     let Connected { store, name, database } = loop {
@@ -97,7 +98,8 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     if let Some(table) = &config.outboxes[0].append_only {
         draft.notes.extend(source::order_notes(&config, table));
     } else {
-        draft.notes.extend(mode::order_notes(draft.mode, &config, destination));
+        let notes = mode::order_notes(&draft, &config, destination);
+        draft.notes.extend(notes);
     }
     draft.notes.extend(rocketmq::tag_note(&draft, &config));
     rocketmq::write_consumer_example(&mut draft, &config);

@@ -14,9 +14,9 @@ use consign_config::{Config, ConfigArguments, parts};
 use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 use consign_operations::doctor::unfilled_marker_columns;
-use consign_operations::exclusive_order::exclusive_order_warning;
 use consign_operations::output::{self, Exit, Progress};
 use consign_operations::pause::places::StoredPauses;
+use consign_operations::relay_mode::mode_problem;
 use consign_operations::schema_layout::{unmoved_tables_note, unread_outbox_findings};
 use consign_store::{Migration, Rebuilds};
 
@@ -117,7 +117,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 
     // Do not say that everything is in place if a problem remains.
     let mut remaining = [unfilled, find_unread_outboxes(&config, &store).await].concat();
-    let check_order = |outbox| exclusive_order_warning(&config, &store, outbox);
+    let check_order = |outbox| mode_problem(&config, &store, outbox);
     for (_, warning) in for_each_outbox(&config.outboxes, check_order).await {
         remaining.extend(unless_reported(warning, &failures)?);
     }

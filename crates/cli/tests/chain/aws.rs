@@ -70,7 +70,7 @@ async fn the_example_awards_points_once_and_a_replay_reaches_the_fifo_queue() {
 async fn a_fifo_queue_drops_the_retry_after_a_crash_and_stores_a_replay_and_a_requeue() {
     let deployment = example().await;
     // In ordered mode, each relay would wait for the partitions of the crashed one.
-    deployment.replace_in_config("mode = \"ordered\"\n", "");
+    deployment.replace_in_config("mode = \"ordered\"", "mode = \"competing\"");
     let config = &deployment.config;
     let queued = || run_json(&["status"], config, 0)["queues"][0]["ready"].clone();
     let crash_after_publishing = async || {

@@ -22,6 +22,7 @@ const TIDB: Disguise = ("@@version_comment", "'TiDB Server 8.5'");
 const YUGABYTE: Disguise = ("version() ||", "'15-YB-2' ||");
 
 const ORDERED: &str = "relay.mode = 'ordered'\n";
+const COMPETING: &str = "relay.mode = 'competing'\n";
 const EXCLUSIVE: &str = "relay.mode = 'exclusive'\n";
 const SINGLE_WRITER: &str = "store.single_writer = true\n";
 
@@ -93,7 +94,8 @@ async fn an_order_on_galera_needs_a_single_writer() {
 
     assert_eq!(doctor_finding(&cluster.set_up(&stated), "server-reorders"), None);
     cluster.run(&stated).assert_success();
-    cluster.run("").assert_success();
+    cluster.run("").assert_stderr(1, &["give up the order: set mode = \"competing\""]);
+    cluster.run(COMPETING).assert_success();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -111,7 +113,8 @@ async fn an_order_on_yugabyte_is_refused_even_with_a_single_writer() {
     let cluster = Cluster::new(Database::Postgres, YUGABYTE).await;
 
     cluster.run(&format!("{ORDERED}{SINGLE_WRITER}")).assert_stderr(1, &["YugabyteDB", "give up the order"]);
-    cluster.run("").assert_success();
+    cluster.run("").assert_stderr(1, &["give up the order: set mode = \"competing\""]);
+    cluster.run(COMPETING).assert_success();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::harness::child::drain;
 use crate::harness::command::{run_command, set_up};
-use crate::harness::config::catch_all_config;
+use crate::harness::config::{COMPETING, catch_all_config};
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 
 const EVENTS: usize = 300;
@@ -13,7 +13,11 @@ const EVENTS: usize = 300;
 async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec<(i64, i64)> {
     let deployment = Deployment::unmigrated().await;
     let new = catch_all_config(&deployment, &Broker::RabbitMq.url(), "");
-    let new = new.replace("[relay]\n", &format!("[relay]\nmode = \"{mode}\"\n"));
+    let new = new.replace(COMPETING, &format!("mode = \"{mode}\"\n"));
+    if mode == "exclusive" {
+        // The minimal table cannot have the order index.
+        deployment.run("DROP TABLE outbox_event").await;
+    }
     let old = new.replace("event_type = \"*\"", "event_type = \"OrderCreated\"");
     assert_ne!(old, new);
     let old = deployment.write_file("old.toml", &old);

@@ -4,7 +4,7 @@
 use crate::harness::command::{
     doctor_finding, in_parallel, run_command, run_json, set_up, until_no_problem, until_problem,
 };
-use crate::harness::config::base_config;
+use crate::harness::config::{COMPETING, base_config};
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::operations::pushes::Handler;
 
@@ -94,7 +94,7 @@ fn rocketmq_fifo() -> Queue {
 async fn deploy(queue: &Queue, keys: &str) -> Deployment {
     let Queue { broker, destination, route_key, source, .. } = queue;
     let deployment = Deployment::on_sqlite(*broker);
-    let base = base_config(&deployment.store_url()).replace("[relay]\n", "[relay]\nmode = 'ordered'\n");
+    let base = base_config(&deployment.store_url()).replace(COMPETING, "mode = 'ordered'\n");
     let text = format!(
         "[destination.main]\n{destination}\n[[route]]\nevent_type = '*'\ndestination = 'main'\nkey = '{route_key}'\n\
          [[consumer]]\nname = 'billing'\nsource = 'main'\n{source}\n{keys}\n"

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::harness::child::drain;
-use crate::harness::command::run_command;
+use crate::harness::command::{run_command, run_with_variables};
+use crate::harness::config::COMPETING;
 use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 const HELD_ROWS: usize = 40;
@@ -23,6 +24,7 @@ async fn a_rolling_change_to_exclusive_mode_and_back_causes_no_duplicates() {
     let deployment = Deployment::migrated().await;
     // Allow a long drain, because a drain that times out causes duplicates.
     let config = deployment.prepare(deployment.config_builder().set("relay.drain_seconds", "30"));
+    run_with_variables(&["migrate"], &config, &exclusive()).assert_success();
     let warns = || run_command(&["doctor", "--json"], &config).stdout.contains("mode-differs");
     let mut relays =
         [Child::monitored("relay", &config, &exclusive()), Child::monitored("relay", &config, &exclusive())];
@@ -60,17 +62,14 @@ async fn a_rolling_change_to_exclusive_mode_and_back_causes_no_duplicates() {
 async fn events_of_a_killed_leader_are_republished_as_duplicates() {
     let deployment = Deployment::prepared().await;
     deployment.insert_paid_events(300).await;
+    run_with_variables(&["migrate"], &deployment.config, &exclusive()).assert_success();
     let dying =
         [exclusive(), vec![("CONSIGN_FAILPOINTS", "settle.after_update_before_commit=abort@3")]].concat();
     assert!(!Child::start("relay", &deployment.config, &dying).wait(WAIT_LIMIT).await.success());
     assert_eq!(deployment.count_status("SENDING").await, 0);
     deployment.insert_event("e-late", "OrderPaid", "{}").await;
-    let text = std::fs::read_to_string(&deployment.config).unwrap().replacen(
-        "[relay]\n",
-        "[relay]\nmode = 'exclusive'\n",
-        1,
-    );
-    let owning = deployment.write_file("owning.toml", &text);
+    let owning =
+        deployment.copy_config("owning.toml", |text| text.replace(COMPETING, "mode = 'exclusive'\n"));
     assert!(
         run_command(&["trace", "e-late"], &owning).stdout.contains("whether the event is being published")
     );

@@ -2,7 +2,7 @@
 
 use crate::harness::child::drain;
 use crate::harness::command::{run_command, run_trace};
-use crate::harness::config::base_config;
+use crate::harness::config::base_config_for_consumer;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 use crate::operations::pushes::{Handler, pushing};
 
@@ -10,7 +10,8 @@ const RECORDS: &str = "SELECT COUNT(*) FROM consign_effect_doubt";
 
 async fn with_event(database: Database, config: &str) -> Deployment {
     let deployment = Deployment::new(database, Broker::Embedded).await;
-    deployment.write_config(&format!("{}{config}", base_config(&deployment.store_url())));
+    deployment
+        .write_config(&format!("{}{config}", base_config_for_consumer(&deployment.store_url(), config)));
     run_command(&["migrate"], &deployment.config).assert_success();
     deployment.insert_event("e-1", "Billed", "[1]").await;
     deployment

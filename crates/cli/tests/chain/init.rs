@@ -112,9 +112,9 @@ async fn the_first_event_of_a_new_outbox_reaches_a_queue_and_doctor_has_no_warni
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ and the script program (--full)"]
-async fn on_a_terminal_init_asks_again_for_a_server_that_fails_and_proposes_order() {
+async fn on_a_terminal_init_asks_again_for_a_server_that_fails() {
     let folder = tempfile::tempdir().unwrap();
-    let answers = "mysql://app@127.0.0.1:$CLOSED/shop\nsqlite:shop.db\nperhaps\n\namqp://127.0.0.1:$CLOSED\n\n\
+    let answers = "mysql://app@127.0.0.1:$CLOSED/shop\nsqlite:shop.db\namqp://127.0.0.1:$CLOSED\n\n\
                    embedded:q.db\n\n";
     let program = env!("CARGO_BIN_EXE_consign");
     let script = format!("printf \"{answers}\" | /usr/bin/script -qec \"'{program}' init\" /dev/null");
@@ -122,17 +122,16 @@ async fn on_a_terminal_init_asks_again_for_a_server_that_fails_and_proposes_orde
     let (code, output) = shell(&script, folder.path(), "");
 
     assert_eq!(code, 0, "{output}");
-    let failures =
-        ["cannot connect to the store mysql://app@127.0.0.1:", "Answer yes or no", "cannot use the broker"];
+    let failures = ["cannot connect to the store mysql://app@127.0.0.1:", "cannot use the broker"];
     assert_contains(&output, &failures);
     let config = std::fs::read_to_string(folder.path().join("consign.toml")).unwrap();
-    assert_contains(&config, &["sqlite:shop.db", "mode = \"ordered\"", "type = \"embedded\""]);
+    assert_contains(&config, &["sqlite:shop.db", "type = \"embedded\""]);
     assert!(!config.contains("mysql") && !config.contains("amqp"), "{config}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL, RabbitMQ and the script program (--full)"]
-async fn enter_writes_the_config_of_the_yes_flag_and_holding_back_selects_ordered_mode() {
+async fn enter_writes_the_config_of_the_yes_flag() {
     let database = postgres::TestDatabase::new().await;
     let init = |answers: &str, flags: &str| {
         let folder = tempfile::tempdir().unwrap();
@@ -145,6 +144,5 @@ async fn enter_writes_the_config_of_the_yes_flag_and_holding_back_selects_ordere
         std::fs::read_to_string(folder.path().join("consign.toml")).unwrap()
     };
 
-    assert_eq!(init("\n\n", ""), init("", "--yes"));
-    assert_eq!(init("yes\n\n", ""), init("", "--yes --ordered yes"));
+    assert_eq!(init("\n", ""), init("", "--yes"));
 }

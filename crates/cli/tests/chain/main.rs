@@ -31,6 +31,7 @@ mod consumer_circuit;
 mod consumer_kills;
 mod consumer_options;
 mod crash;
+mod default_order;
 mod deployment;
 mod evidence;
 mod exclusive;

@@ -44,8 +44,11 @@ fn print_script(flags: &[&str]) -> String {
 
 /// Asserts that a connected `migrate` has no statement left for a config that needs every table.
 fn assert_complete(deployment: &Deployment, keys: &str) {
-    let config = deployment
-        .write_file("all.toml", &format!("store.url = '{}'\n{keys}{EVERYTHING}", deployment.store_url()));
+    let mode = if keys.contains("relay.mode") { "" } else { "relay.mode = 'competing'\n" };
+    let config = deployment.write_file(
+        "all.toml",
+        &format!("store.url = '{}'\n{mode}{keys}{EVERYTHING}", deployment.store_url()),
+    );
     let plan = run_command(&["migrate", "--print"], &config);
     plan.assert_success();
     assert!(plan.stdout.lines().all(|line| line.starts_with("-- ")), "{}", plan.stdout);
@@ -232,26 +235,27 @@ async fn an_exclusive_outbox_keeps_order_after_the_script_or_migrate_or_the_stat
 
         deployment.sql().run("DROP TABLE outbox_event").await;
         run_command(&["migrate"], &config("competing")).assert_success();
-        assert_reported("exclusive mode does not keep the order");
+        assert_reported("lacks the order index");
         deployment.sql().run(manual.lines().find(|line| line.starts_with(start)).unwrap()).await;
         assert_reported("exclusive mode keeps the order");
     }
 }
 
 #[test]
-fn only_a_new_outbox_gets_the_order_index_and_flags_can_omit_it() {
-    for (flags, has_index) in [
-        (&[][..], true),
-        (&["--exclusive"], true),
-        (&["--ordered", "--exclusive"], true),
-        (&["--ordered"], false),
-        (&["--no-order-index"], false),
-        (&["--from", "1"], false),
-        (&["--from", "4"], false),
+fn a_new_outbox_gets_the_indexes_of_both_modes_with_order_and_flags_can_omit_them() {
+    for (flags, has_indexes) in [
+        (&[][..], [true, true]),
+        (&["--exclusive"], [true, false]),
+        (&["--ordered", "--exclusive"], [true, true]),
+        (&["--ordered"], [false, true]),
+        (&["--no-order-index"], [false, false]),
+        (&["--from", "1"], [false, false]),
+        (&["--from", "4"], [false, false]),
     ] {
+        let script = print_script(&[&["mysql"], flags].concat());
         assert_eq!(
-            print_script(&[&["mysql"], flags].concat()).contains("`idx_order`"),
-            has_index,
+            ["`idx_order`", "`idx_aggregate`"].map(|name| script.contains(name)),
+            has_indexes,
             "{flags:?}"
         );
     }
@@ -287,13 +291,13 @@ async fn each_marker_table_in_a_sqlite_file_gets_its_own_push_index_if_a_handler
 
 #[test]
 fn the_script_names_its_version_and_rejects_an_unknown_one() {
-    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 6 for postgres\n"));
+    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 7 for postgres\n"));
     assert!(print_script(&["postgres", "--from", "3"]).contains("consign_copy"));
     assert_eq!(print_script(&["postgres", "--from", "4"]), "");
-    assert_eq!(print_script(&["postgres", "--from", "5"]), "");
+    assert_eq!(print_script(&["postgres", "--from", "6"]), "");
     for (flags, text) in [
         (["postgres", "--from", "2"], "use 0 for a new database, or 3"),
-        (["mysql", "--from", "7"], "no schema version 7"),
+        (["mysql", "--from", "8"], "no schema version 8"),
         (["mysql", "--schema", "own"], "applies only to --dialect postgres"),
         (["sqlite", "--ordered", "--exclusive"], "does not apply to SQLite"),
     ] {
@@ -341,7 +345,11 @@ async fn assert_recipe_delivers(tool: &str, database: Database) {
         assert!(output.status.success(), "{case}: {log}");
         assert_complete(&deployment, keys);
         deployment.run(CREATE_INVOICE).await;
-        write_billing_config(&deployment, keys);
+        // The quick start's table has only the index for pushes, and MySQL's script does not add another.
+        write_billing_config(
+            &deployment,
+            &format!("{keys}{}", if follows_quick_start { ORDERED } else { "" }),
+        );
         assert_eq!(deliver(&deployment).await, ["1"], "{case}");
     }
 }

@@ -1,4 +1,4 @@
-//! The recommended configs and tables keep the order of events, and a table that cannot keep it causes a warning.
+//! The recommended configs and tables keep the order of events, and a table that cannot keep it is reported.
 
 use crate::harness::child::drain;
 use crate::harness::command::{doctor_finding, run_command, set_up};
@@ -29,12 +29,12 @@ pub async fn assert_published_in_order(deployment: &Deployment) {
 }
 
 /// Publishes events that have the same time and falling ids, so that only their sequence gives the order.
-async fn assert_keeps_order(deployment: &Deployment) {
+pub async fn assert_keeps_order(deployment: &Deployment) {
     set_up(&deployment.config);
     assert_eq!(doctor_finding(&deployment.config, CODE), None);
     for command in ["migrate", "status"] {
         let output = run_command(&[command], &deployment.config).unwrapped();
-        assert!(!output.mentions("keep the order"), "{}{}", output.stdout, output.stderr);
+        assert!(!output.mentions("does not start"), "{}{}", output.stdout, output.stderr);
     }
     let insert = format!(
         "{} INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
@@ -96,12 +96,12 @@ async fn a_partitioned_table_is_reported_and_keeps_the_order_in_the_suggested_mo
     deployment.run("ALTER TABLE outbox_event TABLESPACE innodb_file_per_table").await;
     deployment.sql().run(statements).await;
 
-    assert_doctor_and_log_warn(&deployment, "ordered").await;
+    run_command(&["relay"], &deployment.config).assert_stderr(1, &["does not start", "\"ordered\""]);
     let migrate = run_command(&["migrate"], &deployment.config);
-    migrate.assert_stderr(0, &[CODE, "does not keep the order", "relay.mode = \"ordered\""]);
+    migrate.assert_stderr(0, &[CODE, "cannot change that", "\"ordered\""]);
     assert!(!migrate.mentions("everything is in place"), "{}", migrate.stderr);
     let status = run_command(&["status"], &deployment.config).unwrapped();
-    status.assert_stdout(0, &["OK: ", "note: outbox \"outbox\": exclusive mode does not keep the order"]);
+    status.assert_stdout(0, &["OK: ", "note: outbox \"outbox\": a relay in exclusive mode does not start"]);
 
     write_config(&deployment, "ordered");
     assert_keeps_order(&deployment).await;

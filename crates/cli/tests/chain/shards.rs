@@ -4,7 +4,7 @@ use consign_conformance::proxy::Proxy;
 use serde_json::Value;
 
 use crate::harness::command::{run_command, set_up};
-use crate::harness::config::catch_all_config;
+use crate::harness::config::{COMPETING, catch_all_config};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, proxied};
 
 /// Creates a database on MariaDB for a second outbox. Also returns a proxy in front of it, and a config with
@@ -60,10 +60,10 @@ async fn commands_and_one_relay_work_on_two_databases() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, MariaDB and RabbitMQ"]
 async fn an_unavailable_database_blocks_only_its_own_events() {
-    for mode in ["", "mode = \"ordered\"\n"] {
+    for mode in [COMPETING, "mode = \"ordered\"\n"] {
         let deployment = Deployment::migrated().await;
         let (shard, proxy, text) = add_shard(&deployment).await;
-        let text = text.replace("[relay]\n", &format!("[relay]\n{mode}"));
+        let text = text.replace(COMPETING, mode);
         let config = deployment.write_file("shards.toml", &text);
         set_up(&config);
         shard.insert_event("bill-1", "BillPaid", "{}").await;

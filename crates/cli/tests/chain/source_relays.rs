@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::harness::child::drain;
 use crate::harness::command::{doctor_finding, in_parallel, set_up, until_no_problem, until_problem};
-use crate::harness::config::base_config;
+use crate::harness::config::{COMPETING, base_config};
 use crate::harness::rabbitmq::RabbitMqClient;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 
@@ -199,7 +199,7 @@ async fn rows_that_wait_behind_a_dead_letter_show_in_doctor_and_the_metrics() {
     let config = write_config(&deployment, "outbox", "retry", "pending.sent_at = 'NULL'");
     let text = std::fs::read_to_string(&config).unwrap();
     let text = text.replace("columns = {", "columns = { sequence = 'id', aggregate_id = 'service',");
-    std::fs::write(&config, text.replace("[relay]\n", "[relay]\nmode = 'ordered'\n")).unwrap();
+    std::fs::write(&config, text.replace(COMPETING, "mode = 'ordered'\n")).unwrap();
     set_up(&config);
     deployment
         .run("INSERT INTO retry (event_id, aggregate_id, event_type, payload, status) VALUES ('events-1', 'a', 'T', '{}', 'DEAD')")

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::harness::command::{doctor_finding, run_command, run_json, set_up};
+use crate::harness::config::COMPETING;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 use crate::operations::pushes::Handler;
 use crate::web::Client;
@@ -49,7 +50,15 @@ on_each_database! {
 const TABLES: &str = "name = \"tenant-{each}\"\ntable = \"outbox_{each}\"\nid_prefix = \"t{each}-\"\n";
 
 /// Returns a config whose events go to the embedded queue `all`. `rest` follows the keys of `[store]`.
+///
+/// The relays compete, unless `rest` states a mode.
 fn config(deployment: &Deployment, rest: &str) -> String {
+    let competing = format!("[relay]\n{COMPETING}");
+    let rest = match (rest.contains("mode = "), rest.contains("[relay]\n")) {
+        (true, _) => rest.to_owned(),
+        (false, true) => rest.replace("[relay]\n", &competing),
+        (false, false) => format!("{rest}\n{competing}"),
+    };
     format!(
         "[store]\nurl = \"{}\"\n{rest}\n[destination.main]\ntype = \"embedded\"\npath = \"queue.db\"\n\
          queue = [{{ name = \"all\", bindings = [\"*\"] }}]\n\n[[route]]\nevent_type = \"*\"\ndestination = \"main\"\n",

@@ -178,6 +178,10 @@ since7!(format7_since7 = 7);
 since7!(format8_since7 = 8);
 since7!(format9_since7 = 9);
 
+mod format9_default_order {
+    on_databases!(9, None, in_flight: without_a_mode_the_relay_does_not_start_and_the_commands_work);
+}
+
 since8!(format8_since8 = 8);
 since8!(format9_since8 = 9);
 

@@ -19,7 +19,7 @@ const NAME_SERVER: &str = "CONSIGN_TEST_ROCKETMQ4_NAMESRV";
 const DEADLINE: Duration = Duration::from_mins(3);
 const QUEUES: u32 = 4;
 const KEYS: u32 = 2 * QUEUES;
-const ORDERED: (&str, &str) = ("[relay]", "[relay]\nmode = 'ordered'");
+const ORDERED: (&str, &str) = ("mode = \"competing\"", "mode = 'ordered'");
 
 /// A deployment whose topic has its name.
 struct Cluster {

@@ -13,7 +13,7 @@ use crate::harness::{Broker, Child, Database, Deployment, assert_contains};
 use crate::servers::ServerGuard;
 
 const DESTINATION: &str = "[destination.main]\ntype = 'embedded'\npath = 'q.db'\nqueue = [{ name = 'all', bindings = ['*'] }]\n\
-                           [[route]]\nevent_type = '*'\ndestination = 'main'\n[relay]\nlease_seconds = 20\nbatch_rows = 1\n";
+                           [[route]]\nevent_type = '*'\ndestination = 'main'\n[relay]\nmode = 'competing'\nlease_seconds = 20\nbatch_rows = 1\n";
 
 /// Makes the server wait for a standby that does not exist, until it is dropped.
 struct AbsentStandby;

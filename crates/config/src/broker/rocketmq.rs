@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 use std::time::Duration;
 
+use consign::service::assembly::Receiver;
 use consign_broker::rocketmq::message_id::MessageIds;
 use consign_broker::rocketmq::{
     EmptyBody, Filter, Group, MessageType, StoredStatus, Subscription, Topic, TopicKind,
@@ -513,4 +514,13 @@ fn read_group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Top
 /// Returns a topic type as it is spelled in the config.
 pub fn kind_word(kind: &TopicKind) -> String {
     kind.as_str().to_lowercase()
+}
+
+/// Returns what the destination needs to keep the order. A proxy spreads normal messages over their topic's queues.
+pub fn receiver(keys: &keys::Keys) -> Receiver {
+    match keys.message_type.as_deref() {
+        Some("fifo") => Receiver::FifoBroker,
+        None | Some("normal") if keys.url.is_none() => Receiver::SequentialBroker,
+        _ => Receiver::UnorderedBroker,
+    }
 }

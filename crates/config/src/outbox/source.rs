@@ -315,7 +315,7 @@ pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
                 "relay.mode",
                 format!("exclusive mode does not keep the order of events, because {key} has no columns.sequence"),
                 "describe the table in [outbox.source], and map a serial number to columns.sequence. If consumers \
-                 need no order, remove relay.mode: such a table has a leader in every mode",
+                 need no order, set relay.mode = \"competing\": such a table has a leader in every mode",
             ));
         }
         if source.keeps_rows() && outbox.on_sent == OnSent::Delete {

@@ -111,6 +111,7 @@ pub fn relay_options(config: &Config, outbox: &OutboxConfig) -> RelayOptions {
     let mode = RelayMode::select(settings.order, *exclusive, outbox.append_only.as_ref());
     let first_in_database = config.outboxes.iter().find(|other| other.database == outbox.database);
     let mut options = RelayOptions::new(&outbox.name, name, mode, settings.clone());
+    options.mode_origin = config.relay.mode_origin;
     options.partitions = *partitions;
     options.partition_lease = *partition_lease;
     options.on_sent = outbox.on_sent;

@@ -56,8 +56,8 @@ sections! {
         pub success_status: Option<u64>,
         /// With a URL in `push_to`: the maximum number of handlers that each process runs at once, 1 to 1000. Default: 8.
         pub concurrency: Option<u64>,
-        /// With `push_to`: pushes a message only after the previous one of its aggregate has succeeded. `relay.mode`
-        /// then defaults to `"ordered"`, and can have no other value.
+        /// With `push_to`: pushes a message only after the previous one of its aggregate has succeeded, and takes a
+        /// [record's key or FIFO group](../behaviour/order.md#pushes) as the aggregate. This states `relay.mode = "ordered"`.
         pub ordered: bool,
         /// With `external` or `push_to`: [where your service records](#applied) the messages that it has applied.
         /// Default: the marker table in the `[store]` database.

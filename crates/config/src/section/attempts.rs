@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use consign::service::assembly::ModeChoice;
 use consign_store::retention::AttemptLog;
 
 use super::store::{DAYS_MAX, days};
@@ -17,7 +18,7 @@ pub struct AttemptConfig {
     pub retention: Duration,
 }
 
-pub fn read_attempts(checker: &mut Checker<'_>, raw: &RawRelay) -> AttemptConfig {
+pub fn read_attempts(checker: &mut Checker<'_>, raw: &RawRelay, mode: ModeChoice) -> AttemptConfig {
     let words = [
         ("inline", AttemptLog::Inline),
         ("all", AttemptLog::All),
@@ -27,7 +28,7 @@ pub fn read_attempts(checker: &mut Checker<'_>, raw: &RawRelay) -> AttemptConfig
     let retention = days(checker.within("relay.attempt_days", raw.attempt_days, 1..=DAYS_MAX));
     // Exclusive mode exists to save database writes, so by default it logs no successes, even if the event's
     // own row cannot record them.
-    let failures_only = raw.mode == "exclusive" && !checker.has("relay.attempt_log");
+    let failures_only = mode == ModeChoice::Exclusive && !checker.has("relay.attempt_log");
     AttemptConfig {
         log: checker
             .choice("relay.attempt_log", if failures_only { "failures" } else { &raw.attempt_log }, &words)

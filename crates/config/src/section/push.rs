@@ -21,7 +21,7 @@ use crate::{Config, ConsumerConfig, OutboxConfig};
 
 type RawDestinations = BTreeMap<String, RawDestination>;
 
-/// Makes ordered mode the default if a consumer has `ordered = true`.
+/// States ordered mode if a consumer has `ordered = true`.
 pub fn select_order(checker: &mut Checker<'_>, raw: &mut Raw) {
     for (index, consumer) in raw.consumer.iter().enumerate().filter(|(_, consumer)| consumer.ordered) {
         let key = format!("consumer[{index}].ordered");
@@ -30,11 +30,11 @@ pub fn select_order(checker: &mut Checker<'_>, raw: &mut Raw) {
         } else if !direct::is_direct(consumer) && raw.outbox.iter().any(|outbox| outbox.append_only.is_some())
         {
             checker.reject(&key, "an append-only table keeps no order: remove this key, or move the consumer to its own config");
-        } else if checker.has("relay.mode") && raw.relay.mode != "ordered" {
+        } else if raw.relay.mode.as_ref().is_some_and(|mode| mode != "ordered") {
             checker
                 .reject(&key, "needs the relay's ordered mode: remove relay.mode, or set it to \"ordered\"");
         } else {
-            raw.relay.mode = "ordered".into();
+            raw.relay.mode = Some("ordered".into());
         }
     }
 }

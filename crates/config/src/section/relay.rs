@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use consign::service::assembly::{ModeChoice, ModeOrigin};
 use consign::wakeup::Address;
 use consign_core::lease::PublishLimits;
 use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 
+use super::mode::Mode;
 use crate::broker::RawBroker;
 use crate::checker::Checker;
 use crate::raw::{Raw, RawRelay, milliseconds};
@@ -25,6 +27,8 @@ pub struct RelayConfig {
     pub settings: RelaySettings,
     /// Whether one leader publishes while the other relays stand by.
     pub exclusive: bool,
+    /// Whether the config states the mode.
+    pub mode_origin: ModeOrigin,
     /// Number of partitions across which ordered relays distribute aggregates.
     pub partitions: u16,
     /// How long a relay keeps its partitions without renewing the lease.
@@ -39,16 +43,9 @@ pub struct RelayConfig {
     pub sets_poll_max: bool,
 }
 
-#[derive(Clone, Copy)]
-enum ModeChoice {
-    Competing,
-    Ordered,
-    Exclusive,
-}
-
-pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> RelayConfig {
+pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, mode: Mode, retry: RetryPolicy) -> RelayConfig {
     checker.name("relay.name", &raw.name);
-    let order = read_order(checker, &raw);
+    let order = read_order(checker, &raw, mode.choice);
     let defaults = match order {
         Order::Competing => RelaySettings::default(),
         Order::PerAggregate { dead } => RelaySettings::ordered(dead),
@@ -101,7 +98,8 @@ pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) 
     let wakeup = read_wakeup(checker, raw.wakeup.as_deref());
     RelayConfig {
         name: raw.name,
-        exclusive: raw.mode == "exclusive",
+        exclusive: mode.choice == ModeChoice::Exclusive,
+        mode_origin: mode.origin,
         settings,
         partitions,
         partition_lease,
@@ -148,19 +146,14 @@ pub fn check_listen_channel(
     }
 }
 
-/// Validates `mode` and `on_dead`. Exclusive mode gives `Order::Competing` too, and is told apart by
+/// Validates `on_dead`. Exclusive mode gives `Order::Competing` too, and is told apart by
 /// [`RelayConfig::exclusive`].
-fn read_order(checker: &mut Checker<'_>, raw: &RawRelay) -> Order {
-    let modes = [
-        ("competing", ModeChoice::Competing),
-        ("ordered", ModeChoice::Ordered),
-        ("exclusive", ModeChoice::Exclusive),
-    ];
+fn read_order(checker: &mut Checker<'_>, raw: &RawRelay, mode: ModeChoice) -> Order {
     let heads = [("block", DeadHead::Block), ("skip", DeadHead::Skip)];
     let dead = checker.choice("relay.on_dead", &raw.on_dead, &heads).unwrap_or_default();
-    match checker.choice("relay.mode", &raw.mode, &modes) {
-        Some(ModeChoice::Ordered) => Order::PerAggregate { dead },
-        Some(ModeChoice::Competing | ModeChoice::Exclusive) | None => Order::Competing,
+    match mode {
+        ModeChoice::Ordered => Order::PerAggregate { dead },
+        ModeChoice::Competing | ModeChoice::Exclusive => Order::Competing,
     }
 }
 

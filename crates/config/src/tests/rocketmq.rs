@@ -159,13 +159,6 @@ fn incompatible_message_types_are_rejected() {
             "8: destination.points.delay_seconds: 86401 is out of range: use 1 to 86400",
         ),
         (
-            "endpoints",
-            "message_type = \"fifo\"\nendpoints",
-            "7: destination.points.message_type: \"fifo\" cannot preserve order outside ordered mode, because \
-             the relay then publishes an aggregate's events concurrently: set relay.mode = \
-             \"ordered\", or use \"normal\"",
-        ),
-        (
             "name = \"points\"\n",
             "name = \"points\"\ntype = \"fifo\"\n",
             "22: route[0].key: topic \"points\" has type fifo and does not accept normal messages: use \

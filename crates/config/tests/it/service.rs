@@ -12,7 +12,7 @@ use consign_config::{Config, Environment};
 use consign_store::SourceTable;
 use consign_store::mapping::Identifier;
 use consign_store::retention::AttemptLog;
-use sqlx::{Sqlite, SqlitePool};
+use sqlx::{MySql, MySqlPool};
 
 const EMBEDDED: &str = "[destination.bus]\ntype = 'embedded'\npath = 'queue.db'\n";
 
@@ -22,12 +22,12 @@ fn read(rest: &str) -> Config {
     Config::read("consign.toml", &text, Path::new("/"), &Environment::default()).unwrap()
 }
 
-fn builder() -> Consign<Sqlite> {
-    Consign::new(&SqlitePool::connect_lazy("sqlite::memory:").unwrap())
+fn builder() -> Consign<MySql> {
+    Consign::new(&MySqlPool::connect_lazy("mysql://app@127.0.0.1/shop").unwrap())
 }
 
 #[track_caller]
-fn assert_same_relay(builder: &Consign<Sqlite>, config: &str) {
+fn assert_same_relay(builder: &Consign<MySql>, config: &str) {
     let config = read(config);
     // `RelaySettings` cannot be compared, but its debug output shows every field.
     assert_eq!(
@@ -42,7 +42,8 @@ async fn each_mode_has_the_same_defaults() {
 
     assert_same_relay(&builder(), "");
     assert_same_relay(&builder().exclusive(), "[relay]\nmode = 'exclusive'");
-    assert_same_relay(&builder().append_only(table), "append_only = {}");
+    assert_same_relay(&builder().source_table(table), "append_only = {}");
+    assert_same_relay(&builder().competing(), "[relay]\nmode = 'competing'");
     assert_same_relay(
         &builder().relay_settings(RelaySettings::ordered(DeadHead::Block)),
         "[relay]\nmode = 'ordered'",

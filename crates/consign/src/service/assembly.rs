@@ -26,6 +26,7 @@ use crate::shutdown::Shutdown;
 use crate::wakeup::{self, Address};
 
 mod consumers;
+mod default_mode;
 mod filter;
 mod open_source;
 mod options;
@@ -33,6 +34,7 @@ mod relay;
 mod tasks;
 
 pub use consumers::{AnyConsumer, ConsumerSpec, InboxSpec};
+pub use default_mode::{ModeChoice, ModeOrigin, Receiver, TableKind, default_mode};
 pub use filter::SharedFilter;
 pub use options::{RelayMode, RelayOptions};
 pub use relay::RelaySpec;

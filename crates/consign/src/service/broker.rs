@@ -14,6 +14,7 @@ use consign_broker::rabbitmq::{self, Exchange, ExchangeKind, Queue, QueueKind, T
 use consign_core::ports::Destination;
 use consign_core::relay::RelaySettings;
 
+use super::assembly::Receiver;
 use super::subscription::Subscriptions;
 use super::{Consign, StartError};
 use crate::adapters::AnyBroker;
@@ -86,6 +87,23 @@ impl ChosenBroker {
             #[cfg(feature = "embedded")]
             Self::Embedded(_) => ("embedded", "{event_type}"),
             Self::Custom(_) => ("custom", "{event_type}"),
+        }
+    }
+
+    /// Returns what the broker needs to keep the order of events.
+    pub(super) const fn receiver(&self) -> Receiver {
+        match self {
+            #[cfg(feature = "rabbitmq")]
+            Self::RabbitMq { .. } => Receiver::SequentialBroker,
+            // The topic is FIFO only if ordered mode is stated, and the proxy spreads any other topic's messages.
+            #[cfg(feature = "rocketmq")]
+            Self::RocketMq { .. } => Receiver::UnorderedBroker,
+            #[cfg(feature = "kafka")]
+            Self::Kafka { .. } => Receiver::SequentialBroker,
+            #[cfg(feature = "embedded")]
+            Self::Embedded(_) => Receiver::SequentialBroker,
+            // `Destination` does not promise to keep the order of concurrent publishes.
+            Self::Custom(_) => Receiver::FifoBroker,
         }
     }
 

@@ -52,6 +52,9 @@ impl ServiceTables {
             StoreError::Schema(_) if !self.creates => StartError::Tables(error),
             _ => StartError::Store(error),
         };
+        if let Some(finding) = relay.mode_finding(&database, &self.outbox).await.map_err(to_start_error)? {
+            return Err(StartError::Mode(format!("{}: {}", finding.text, finding.fix)));
+        }
         let outbox = relay.open_outbox(store.clone(), self.outbox.clone());
         let outbox = outbox.check_schema().await.map_err(to_start_error)?;
         if self.records_calls {

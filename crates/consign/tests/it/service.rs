@@ -126,6 +126,21 @@ async fn a_missing_table_fails_startup_and_names_the_fix() {
 }
 
 #[tokio::test]
+async fn the_default_keeps_the_order_and_refuses_a_table_without_its_index() {
+    let (folder, pool) = files().await;
+    let consign = || Consign::new(&pool).embedded(folder.path().join("queue.db"));
+    consign().competing().create_tables().start().await.unwrap().drain().await;
+
+    let error = consign().start().await.map(drop).unwrap_err();
+    assert!(matches!(&error, StartError::Mode(text) if text.contains("Consign::competing")), "{error}");
+
+    consign().create_tables().start().await.unwrap().drain().await;
+    for builder in [consign(), consign().relay_settings(RelaySettings::default())] {
+        assert_eq!(builder.relay_options().settings.order, RelaySettings::ordered(DeadHead::Block).order);
+    }
+}
+
+#[tokio::test]
 async fn create_tables_includes_those_of_the_verification() {
     let (folder, pool) = files().await;
 

@@ -29,10 +29,10 @@ use super::waiting::{self, WaitingEventsRow};
 use super::workloads::oldest_dead;
 use crate::dead::LetterId;
 use crate::effects::Open;
-use crate::exclusive_order::exclusive_order_warning;
 use crate::lookup_errors::is_unavailable;
 use crate::problems::RuntimeProblem;
 use crate::push;
+use crate::relay_mode::mode_problem;
 
 #[derive(Debug, Default, Serialize)]
 pub struct OutboxesStatus {
@@ -261,7 +261,7 @@ async fn read_one(
         notes.warn(format!("{subject}: no relay is the leader"));
     }
 
-    let warning = Box::pin(exclusive_order_warning(config, store, outbox)).await;
+    let warning = Box::pin(mode_problem(config, store, outbox)).await;
     if let Some(warning) = notes.unless_failed(&format!("{subject}: the order index"), warning) {
         notes.add_caveat(format!("{subject}: {}; `consign doctor` prints the fix", warning.text));
     }

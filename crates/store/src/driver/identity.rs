@@ -99,8 +99,8 @@ pub async fn order_finding(
              lower sequence number"
         ),
         format!(
-            "{keep_order}; or give up the order: turn ordered and exclusive mode off, and remove columns.sequence from a source \
-             table"
+            "{keep_order}; or give up the order: set mode = \"competing\" in [relay] (in a worker: set the option ordered to \
+             false; in Rust: `Consign::competing`), and remove ordered from a consumer and columns.sequence from a source table"
         ),
     )))
 }

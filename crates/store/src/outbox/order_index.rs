@@ -1,5 +1,5 @@
-//! The order index lists an outbox's NEW rows by `sequence`. Exclusive mode keeps the order of events only on a
-//! table that has it. `order_index_macros.sql` defines the index.
+//! The order index lists an outbox's NEW rows by `sequence`. A relay in exclusive mode starts only on a
+//! table that has it. `order_index_macros.sql` defines the index. Ordered mode has the *aggregate index* instead.
 //!
 //! `prepared.rs` looks for the index when it inspects the table, and `consign doctor` reports the result.
 
@@ -14,9 +14,24 @@ use crate::driver::{Database, catalog};
 use crate::findings::fix_sql;
 use crate::flag::Flag;
 use crate::outbox::Outbox;
+use crate::outbox::order::index_flag;
+use crate::outbox::ordered::aggregate_index;
 use crate::sql::INTROSPECT_ORDER_INDEX;
 use crate::table::introspection::{ColumnKind, TableShape};
 use crate::table::mapping::OutboxMapping;
+
+/// The remedy for a table that should stay as it is.
+const STATE_MODE: &str = "set mode in [relay] to \"ordered\", which keeps the order on any table, or to \"competing\", \
+     which gives it up (in a worker: the option ordered; in Rust: `RelaySettings::ordered` or `Consign::competing`)";
+
+/// The index without which a relay does not start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NeededIndex {
+    /// For exclusive mode.
+    Order,
+    /// For ordered mode, where that is the default.
+    Aggregate,
+}
 
 /// Whether an outbox has the order index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +47,7 @@ pub(crate) enum OrderIndex {
 }
 
 impl OrderIndex {
-    pub(super) async fn read(
+    pub(crate) async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
         shape: &TableShape,
@@ -75,11 +90,15 @@ impl OrderIndex {
         (Flag::ORDER_INDEX, self.keeps_order())
     }
 
-    /// Returns the warning for an outbox in exclusive mode, which `doctor` and the relay's log share.
+    /// Returns the problem of an outbox in exclusive mode, which `doctor` and the relay's log share.
     pub(super) fn warning(self, dialect: Dialect, mapping: &OutboxMapping) -> Option<Finding> {
-        let (text, fix) = match self {
+        const CODE: &str = "outbox-exclusive-order";
+        let table = mapping.table().as_str();
+        Some(match self {
             Self::Present => return None,
-            Self::Outdated => (
+            Self::Outdated => Finding::warning(
+                CODE,
+                table,
                 "the order index lacks available_at, so the leader reads every scheduled row for each backlog, and \
                  tens of thousands of scheduled events can stop the outbox",
                 format!(
@@ -87,35 +106,76 @@ impl OrderIndex {
                     fix_sql(dialect, mapping, &[], "@replace_order_index")
                 ),
             ),
-            Self::Missing => (
-                "exclusive mode does not keep the order of events, because the table lacks the order index",
+            Self::Missing => Finding::error(
+                CODE,
+                table,
                 format!(
-                    "run this statement, which does not block writes, and then restart the relays: {}",
-                    fix_sql(dialect, mapping, &[], "@add_order_index")
+                    "{table} lacks the order index, without which a relay in exclusive mode does not start"
+                ),
+                format!(
+                    "run `consign migrate`, which builds the index without blocking writes; or {STATE_MODE}"
                 ),
             ),
-            Self::Unsupported => (
-                "exclusive mode does not keep the order of events: that needs a table with a NOT NULL \
-                 auto-increment or identity column sequence, a unique key on it and on event_id, milliseconds in \
-                 available_at, and the order index",
-                "set relay.mode = \"ordered\", which also works on a partitioned table, and run `consign migrate`"
-                    .to_owned(),
+            Self::Unsupported => Finding::error(
+                CODE,
+                table,
+                format!(
+                    "a relay in exclusive mode does not start on {table}, and `consign migrate` cannot change that: the \
+                     order index needs a table with a NOT NULL auto-increment or identity column sequence, a unique key \
+                     on it and on event_id, and milliseconds in available_at"
+                ),
+                STATE_MODE,
             ),
-        };
-        Some(Finding::warning("outbox-exclusive-order", mapping.table().as_str(), text, fix))
+        })
     }
 }
 
-/// Returns whether the table exists and has the order index.
-pub async fn has_order_index(database: &Database, mapping: OutboxMapping) -> Result<bool, StoreError> {
-    database.read(move |session| async move { is_present(session, &mapping).await }.boxed()).await
+/// Returns whether the table has the order index, or a migration can add it.
+pub async fn supports_order_index(database: &Database, mapping: OutboxMapping) -> Result<bool, StoreError> {
+    database.read(move |session| async move { is_supported(session, &mapping).await }.boxed()).await
 }
 
-async fn is_present(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<bool, UnitError> {
+async fn is_supported(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<bool, UnitError> {
     let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
         return Ok(false);
     };
-    Ok(OrderIndex::read(session, mapping, &shape).await?.keeps_order())
+    Ok(OrderIndex::read(session, mapping, &shape).await? != OrderIndex::Unsupported)
+}
+
+/// Returns an error finding if the outbox lacks the index. A missing table or column is left to the other checks.
+pub async fn missing_index_finding(
+    database: &Database,
+    mapping: OutboxMapping,
+    needed: NeededIndex,
+) -> Result<Option<Finding>, StoreError> {
+    database.read(move |session| async move { missing_index(session, &mapping, needed).await }.boxed()).await
+}
+
+async fn missing_index(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    needed: NeededIndex,
+) -> Result<Option<Finding>, UnitError> {
+    let shape = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await?;
+    let Some(shape) = shape.filter(TableShape::is_complete) else { return Ok(None) };
+    if needed == NeededIndex::Order {
+        let index = OrderIndex::read(session, mapping, &shape).await?;
+        return Ok(index.warning(session.dialect(), mapping).filter(|_| !index.keeps_order()));
+    }
+    if aggregate_index(session, mapping, &shape).await?.is_some() {
+        return Ok(None);
+    }
+
+    let table = mapping.table();
+    let fix = if index_flag(&shape).is_some() && !catalog::is_view(session, table).await? {
+        format!("run `consign migrate`, which builds the index; or {STATE_MODE}")
+    } else {
+        STATE_MODE.to_owned()
+    };
+    let text = format!(
+        "{table} lacks the index on aggregates, without which ordered mode does not start by default"
+    );
+    Ok(Some(Finding::error("outbox-order-index", table.as_str(), text, fix)))
 }
 
 /// Reports whether exclusive mode keeps the order of this outbox's events; `None` if the table does not exist.
@@ -134,8 +194,8 @@ async fn finding(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<O
     }
     // The index is not enough if the database does not assign `sequence` in the order of the INSERTs.
     let warning = session.unordered_numbering(mapping.table(), &shape.columns["sequence"]).await?;
-    let text = "the table has the order index, with which exclusive mode keeps the order of events to a broker. \
-                Restart any relay that is older than the index";
+    let text =
+        "the table has the order index, with which exclusive mode keeps the order of events to a broker";
     Ok(Some(
         warning.unwrap_or_else(|| Finding::fine("outbox-exclusive-order", mapping.table().as_str(), text)),
     ))

@@ -22,7 +22,7 @@ use crate::sql::{self, File};
 use crate::table::mapping::{Identifier, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED};
 
 /// The version of the tables that this release creates. Version 0 is a database without them.
-pub const SCHEMA_VERSION: u32 = 6;
+pub const SCHEMA_VERSION: u32 = 7;
 
 /// Each table, with the version that added it. A driver that does not need a table has no file for it.
 const TABLES: [(u32, &str, File); 25] = [
@@ -186,9 +186,9 @@ impl Script {
         name + SUFFIX
     }
 
-    /// Returns the changes to the tables that exist in version `from`. Version 5 changed only the order index of a new
+    /// Returns the changes to the tables that exist in version `from`. Versions 5 and 7 changed only the indexes of a new
     /// outbox, and version 6 added only the push index of a new marker table. No upgrade builds these indexes, because
-    /// that would block a large table for long, and not every config needs them.
+    /// inside a tool's transaction that would block a large table for long, and not every config needs them.
     fn upgrades(&self, from: u32) -> Vec<String> {
         let mut scripts = Vec::new();
         // The outbox gains consign's own columns. `present` lists what version `from` already has, and the

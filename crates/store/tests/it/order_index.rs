@@ -3,15 +3,15 @@
 use consign_core::finding::Severity;
 use consign_core::ports::{OutboxStore, StoreError};
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping, Statuses};
-use consign_store::outbox::order_index::{exclusive_order_finding, has_order_index};
-use consign_store::{Outbox, PayloadColumn, Schema};
+use consign_store::outbox::order_index::{exclusive_order_finding, supports_order_index};
+use consign_store::{Outbox, PayloadColumn, Rebuilds, Schema};
 
 use crate::mysql::server::{claim, ids, request};
 use crate::ordered::BLOCK;
 use crate::site::{Place, Site};
 
 on_every_server!(
-    an_existing_table_gets_the_index_only_from_the_suggested_statement,
+    a_migration_adds_the_index_to_a_filled_table_online,
     a_similar_index_does_not_count,
     the_index_is_not_enough_without_a_unique_sequence_from_the_database,
 );
@@ -21,6 +21,7 @@ on!(mysql, mariadb:
 // On MySQL, the claim's hint overrides its IGNORE INDEX.
 on!(mariadb: a_competing_relay_continues_after_the_index_is_dropped);
 on!(postgres:
+    a_migration_replaces_the_index_of_an_interrupted_build,
     the_statistics_do_not_change_which_index_a_statement_reads,
     the_listing_shows_that_the_leader_settles_by_sequence,
     a_cached_sequence_is_reported_until_the_suggested_statement_has_run,
@@ -28,21 +29,29 @@ on!(postgres:
 
 const KEEPS_ORDER: &str = "keeps the order";
 const LACKS_INDEX: &str = "lacks the order index";
-const UNSUPPORTED: &str = "that needs a table with";
+const UNSUPPORTED: &str = "needs a table with";
+
+async fn migrate(site: &Site) {
+    let schema = Schema::new(site.database().await).with_exclusive();
+    schema.with_outbox(OutboxMapping::default(), PayloadColumn::Json).apply().await.unwrap();
+}
 
 async fn new_exclusive_outbox(place: Place) -> (Site, Outbox) {
     let site = Site::empty(place).await;
-    let schema = Schema::new(site.database().await).with_exclusive();
-    schema.with_outbox(OutboxMapping::default(), PayloadColumn::Json).apply().await.unwrap();
+    migrate(&site).await;
     let outbox = site.outbox().await;
     assert_reported(&outbox, KEEPS_ORDER).await;
     (site, outbox)
 }
 
-/// Asserts that `doctor` reports `part`, as a warning unless the table keeps the order. Returns the fix.
+/// Asserts that `doctor` reports `part`, with the severity of that text. Returns the fix.
 async fn assert_reported(outbox: &Outbox, part: &str) -> String {
     let finding = exclusive_order_finding(outbox).await.unwrap().expect("the table exists");
-    let severity = if part == KEEPS_ORDER { Severity::Fine } else { Severity::Warning };
+    let severity = match part {
+        KEEPS_ORDER => Severity::Fine,
+        LACKS_INDEX | UNSUPPORTED => Severity::Error,
+        _ => Severity::Warning,
+    };
     assert!(finding.severity == severity && finding.text.contains(part), "{finding:?}");
     finding.fix
 }
@@ -51,7 +60,7 @@ async fn the_earlier_definition_counts_and_the_suggested_statement_replaces_it(p
     let (site, outbox) = new_exclusive_outbox(place).await;
     site.run("ALTER TABLE outbox_event DROP KEY idx_order, ADD KEY idx_order (status, sequence)").await;
 
-    assert!(has_order_index(&site.database().await, OutboxMapping::default()).await.unwrap());
+    assert!(supports_order_index(&site.database().await, OutboxMapping::default()).await.unwrap());
     let fix = assert_reported(&outbox, "lacks available_at").await;
     site.run(&fix[fix.find("ALTER TABLE").unwrap()..]).await;
 
@@ -69,7 +78,7 @@ async fn a_competing_relay_continues_after_the_index_is_dropped(place: Place) {
     assert_eq!(ids(&claim(&outbox, 1).await), ["b"]);
 }
 
-async fn an_existing_table_gets_the_index_only_from_the_suggested_statement(place: Place) {
+async fn a_migration_adds_the_index_to_a_filled_table_online(place: Place) {
     let site = Site::empty(place).await;
     let mut mapping = OutboxMapping::new(Identifier::table("events").unwrap())
         .with_statuses(Statuses::new([("NEW", "not sent (yet)")]).unwrap());
@@ -81,11 +90,29 @@ async fn an_existing_table_gets_the_index_only_from_the_suggested_statement(plac
     schema.apply().await.unwrap();
     let outbox = Outbox::new(database, mapping, "relay-test");
 
-    assert_eq!(schema.with_exclusive().plan().await.unwrap(), Vec::<String>::new());
-    let fix = assert_reported(&outbox, LACKS_INDEX).await;
-    site.run(&fix[fix.find("CREATE INDEX").unwrap()..]).await;
+    site.run("INSERT INTO events (event_id, event_type, payload) VALUES ('a', 'T', '{}')").await;
+    assert!(assert_reported(&outbox, LACKS_INDEX).await.contains("consign migrate"));
+    let schema = schema.with_exclusive();
+
+    let statements = schema.apply_with(Rebuilds::Refused).await.unwrap();
+
+    let online = if place == Place::POSTGRES { "CONCURRENTLY" } else { "LOCK = NONE" };
+    assert!(matches!(&statements[..], [only] if only.contains(online)), "{statements:?}");
+    assert_reported(&outbox, KEEPS_ORDER).await;
+    assert_eq!(schema.plan().await.unwrap(), Vec::<String>::new());
+}
+
+async fn a_migration_replaces_the_index_of_an_interrupted_build(place: Place) {
+    let (site, outbox) = new_exclusive_outbox(place).await;
+    site.insert_all(&["a"]).await;
+    site.run("UPDATE pg_index SET indisvalid = FALSE WHERE indexrelid = 'outbox_event_expr_available_at_idx'::regclass").await;
+    assert_reported(&outbox, LACKS_INDEX).await;
+
+    migrate(&site).await;
 
     assert_reported(&outbox, KEEPS_ORDER).await;
+    let invalid = "SELECT indexrelid::regclass::text FROM pg_index WHERE NOT indisvalid";
+    assert_eq!(site.lines(invalid).await, [""; 0]);
 }
 
 async fn a_similar_index_does_not_count(place: Place) {
@@ -109,6 +136,9 @@ async fn a_similar_index_does_not_count(place: Place) {
         site.run(change).await;
         assert_reported(&outbox, LACKS_INDEX).await;
     }
+
+    migrate(&site).await;
+    assert_reported(&outbox, KEEPS_ORDER).await;
 }
 
 async fn the_index_is_not_enough_without_a_unique_sequence_from_the_database(place: Place) {

@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 
 use super::queue_file::QueueFile;
 use super::server::Server;
-use crate::relay_process::{RelayProcess, on_store};
+use crate::relay_process::{RelayProcess, competing_unless_stated, on_store};
 
 /// How long a command may run, and how long a relay may take to start or to stop.
 const PATIENCE: Duration = Duration::from_mins(5);
@@ -119,6 +119,7 @@ impl<'s> Deployment<'s> {
     /// Starts a relay with a dashboard and these lines in `[relay]`.
     pub(super) fn start_relay(&self, settings: &str) -> anyhow::Result<Relay> {
         let dashboard = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
+        let settings = competing_unless_stated(settings);
         let sections = format!("[relay]\n{settings}\n[dashboard]\nlisten = \"{dashboard}\"\n");
         let (command, folder) = self.command("relay", &sections)?;
         Ok(Relay { process: RelayProcess::spawn(command, folder)?, dashboard })

@@ -21,14 +21,16 @@ _HELD_ROWS_MIN = 64
 def write_config(name: str, invocation: Invocation, store: Store, endpoint: str) -> str:
     """The text has no secret. The database's URL is in a variable, and the signing key in a file."""
     options = invocation.options
-    ordered = bool(options.get("ordered"))
+    # Without the option, consign chooses ordered mode, and refuses a table that lacks its index.
+    stated = options.get("ordered")
+    ordered = stated is None or bool(stated)
     timeout = math.ceil(invocation.timeout_seconds)
     held_rows = max(_HELD_ROWS_MIN, _HELD_ROWS_PER_HANDLER * invocation.concurrency)
     sections: dict[str, dict[str, object]] = {
         "[store]": {"url": f"${{{URL_VARIABLE}}}", "schema": store.schema, "time_zone": store.time_zone},
         "[[outbox]]": {"table": "outbox_event", "retention_days": options.get("retention_days")},
         "[relay]": {
-            "mode": "ordered" if ordered else None,
+            "mode": None if stated is None else "ordered" if ordered else "competing",
             "sweep_delay_seconds": None if ordered else 0,
             # In ordered mode, the workers divide the aggregates instead.
             "held_rows": None if ordered or held_rows >= _USUAL_HELD_ROWS else held_rows,
@@ -40,7 +42,6 @@ def write_config(name: str, invocation: Invocation, store: Store, endpoint: str)
             "name": name,
             "push_to": endpoint,
             "concurrency": invocation.concurrency,
-            "ordered": ordered or None,
             "signing_files": [KEY_FILE],
         },
     }

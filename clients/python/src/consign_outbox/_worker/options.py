@@ -32,8 +32,8 @@ COMMANDS_HELP = (
 class WorkerOptions(TypedDict, total=False):
     concurrency: int
     """The number of handlers that run at once. Default: 8."""
-    ordered: bool
-    """Handles the events of each aggregate one at a time, in order."""
+    ordered: bool | None
+    """False gives up the order. By default, the events of each aggregate are handled one at a time."""
     timeout: Duration | None
     """How long a handler may run before its event is retried, and a shutdown ends it. Default: 15 seconds."""
     retention_days: int | None

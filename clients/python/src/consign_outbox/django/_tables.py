@@ -5,6 +5,7 @@ with `--schema consign`, and without spaces at the ends of lines. So `manage.py 
 """
 
 import re
+from collections.abc import Iterator
 from importlib.resources import files
 from typing import Any
 
@@ -25,6 +26,23 @@ _FIND_OUTBOXES = """SELECT n.nspname, pg_table_is_visible(c.oid)
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid
     WHERE c.relname = 'outbox_event' AND a.attname = 'lease_token'
     AND (pg_table_is_visible(c.oid) OR n.nspname = 'consign')"""
+
+# The indexes of exclusive and of ordered mode, under the names that `consign migrate` gives them.
+_POSTGRES_INDEXES = {
+    "outbox_event_expr_available_at_idx": "((sequence + 0), available_at) WHERE (status = 'NEW') IS TRUE",
+    "outbox_event_aggregate_id_status_sequence_aggregate_type_idx": (
+        "(aggregate_id, status, sequence, aggregate_type)"
+    ),
+}
+_MYSQL_INDEXES = {
+    "idx_order": "(`status`, `sequence`, `available_at`)",
+    "idx_aggregate": "(`aggregate_id`, `status`, `sequence`, `aggregate_type`)",
+}
+_INDEXED_COLUMNS = {"aggregate_id", "aggregate_type", "available_at", "sequence", "status"}
+_LIST_COLUMNS = """SELECT column_name FROM information_schema.columns
+    WHERE table_schema = %s AND table_name = 'outbox_event'"""
+_LIST_POSTGRES_INDEXES = """SELECT c.relname, i.indisvalid
+    FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid WHERE i.indrelid = to_regclass(%s)"""
 
 # The test runner changes the database of an alias, so the key has both.
 _found_schemas: dict[tuple[str, str], str | None] = {}
@@ -87,6 +105,42 @@ def create_tables(connection: BaseDatabaseWrapper) -> None:
                 cursor.execute(statement.replace('"consign".', f'"{schema}".'))
         if schema:
             cursor.execute(_read_closing_statement(existing).replace('"consign".', f'"{schema}".'))
+
+
+def create_order_indexes(connection: BaseDatabaseWrapper) -> None:
+    """Adds the indexes with which a worker or a relay keeps the order, without blocking writes."""
+    if connection.vendor not in _VENDORS:
+        return
+    schema = _choose_schema(connection)
+    # An adopted outbox may have other columns. `consign migrate` knows which index suits it.
+    columns = {name for (name,) in _query(connection, _LIST_COLUMNS, schema or connection.settings_dict["NAME"])}
+    if not columns >= _INDEXED_COLUMNS:
+        return
+
+    statements = _plan_postgres_indexes(connection, schema) if schema else _plan_mysql_indexes(connection)
+    with connection.cursor() as cursor:
+        for statement in statements:
+            cursor.execute(statement)
+
+
+def _plan_postgres_indexes(connection: BaseDatabaseWrapper, schema: str) -> Iterator[str]:
+    table = f'"{schema}".outbox_event'
+    is_valid = dict(_query(connection, _LIST_POSTGRES_INDEXES, table))
+    # A test can run migrations inside its own transaction.
+    concurrently = "" if connection.in_atomic_block else "CONCURRENTLY"
+    for name, definition in _POSTGRES_INDEXES.items():
+        # An interrupted build leaves an invalid index.
+        if is_valid.get(name) is False:
+            yield f'DROP INDEX {concurrently} "{schema}".{name}'
+        if not is_valid.get(name):
+            yield f"CREATE INDEX {concurrently} {name} ON {table} {definition}"
+
+
+def _plan_mysql_indexes(connection: BaseDatabaseWrapper) -> Iterator[str]:
+    existing = {row[2] for row in _query(connection, "SHOW INDEX FROM outbox_event")}
+    for name, definition in _MYSQL_INDEXES.items():
+        if name not in existing:
+            yield f"ALTER TABLE outbox_event ADD KEY {name} {definition}, ALGORITHM = INPLACE, LOCK = NONE"
 
 
 def empty_tables(connection: BaseDatabaseWrapper) -> None:

@@ -6,7 +6,7 @@ from django.db import connections
 from django.db.migrations.loader import MigrationLoader
 from django.db.models.signals import post_migrate, pre_migrate
 
-from ._tables import create_tables, empty_tables
+from ._tables import create_order_indexes, create_tables, empty_tables
 
 
 class ConsignConfig(AppConfig):
@@ -21,6 +21,7 @@ class ConsignConfig(AppConfig):
         """Test suites often turn migrations off, and Django then creates only the tables of models."""
         if MigrationLoader.migrations_module(self.label)[0] is None:
             create_tables(connections[using])
+            create_order_indexes(connections[using])
 
     def _empty_after_test(self, using: str, **arguments: Any) -> None:
         """TransactionTestCase ends with `flush`, which empties only the tables of models.

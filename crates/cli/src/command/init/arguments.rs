@@ -54,11 +54,8 @@ pub struct Arguments {
     /// consumer's name [default: app].
     #[arg(long)]
     pub name: Option<String>,
-    /// Whether to select ordered mode, in which a failed or delayed event holds back the later events of its aggregate.
-    /// Pushes keep their order only with yes, and a new table keeps none with no [default: ask for a new table and for
-    /// pushes; with --yes, a new table gets exclusive mode from a database server to Kafka, RabbitMQ or RocketMQ
-    /// without a proxy, which keeps the order and holds nothing back; yes for pushes from a poller's table with a key
-    /// and a sequence; otherwise no].
+    /// With yes, select ordered mode, in which a failed event holds back the later events of its aggregate. With no, give up
+    /// the order [default: the mode that keeps the order for the destination].
     #[arg(long, value_parser = ["yes", "no"])]
     pub ordered: Option<String>,
     /// Accept the default answers, and fail at a question that has no safe default.

@@ -24,8 +24,8 @@ use consign_store::Database;
 
 use super::arguments::{Arguments, DUPLICATES, KINDS};
 use super::destination_keys::{require_connection, write_connection, write_debezium_format};
-use super::draft::{Draft, DraftMode, Usage, usage};
-use super::mode::{self, ORDER_KEEPING_TYPES};
+use super::draft::{Draft, Usage, usage};
+use super::mode;
 use super::poller::{self, PollerBroker};
 use super::rocketmq::{self, WITHOUT_PROXY};
 use super::source::PROPERTIES;
@@ -81,15 +81,14 @@ async fn write_and_check(
     reject_unused_flags(draft, arguments, &scheme)?;
     // `None` for HTTP and the embedded queue, which always get a new destination.
     let broker = PollerBroker::of(&scheme);
-    let leader_keeps_order =
-        given_url == WITHOUT_PROXY || broker.is_some_and(|it| ORDER_KEEPING_TYPES.contains(&it.kind()));
-    mode::section(draft, arguments, leader_keeps_order)?;
     if let Some(broker) = broker
         && poller::section(draft, arguments, database, broker, given_url).await?
     {
+        mode::section(draft, arguments)?;
         return Ok(ChosenDestination::Existing);
     }
     write_new(draft, arguments, given_url, database_name).await?;
+    mode::section(draft, arguments)?;
     check_new(draft).await.map(|()| ChosenDestination::New)
 }
 
@@ -107,7 +106,7 @@ async fn write_new(
     let url = draft.resolved(given_url).to_owned();
     let ask_name = |draft: &Draft, what: &str| {
         let question = format!("What is the name of the {what}?");
-        let is_fifo = draft.is_ordered() && (url.starts_with("sqs") || url.starts_with("sns"));
+        let is_fifo = draft.keeps_order && (url.starts_with("sqs") || url.starts_with("sns"));
         let default = format!("{database_name}-events{}", if is_fifo { ".fifo" } else { "" });
         draft.ask(
             arguments.name.as_deref().or(arguments.poller.queue.as_deref()),
@@ -190,7 +189,7 @@ fn write_rabbitmq_topology(draft: &mut Draft, name: &str) {
          # RabbitMQ moves a message here if it is rejected, or after 20 redeliveries.\n\
          dead_letter_queue = {dead}"
     ));
-    if matches!(draft.mode, DraftMode::Exclusive | DraftMode::Ordered) {
+    if draft.keeps_order {
         draft.add(
             "# Two active consumers would reorder the events. The cost: further consumer processes only stand by,\n\
              # and add no throughput. RabbitMQ cannot change this setting once the queue exists.\n\
@@ -270,7 +269,7 @@ fn aws_topology(kind: &str, name: &str) -> String {
         "sns" => format!("topic = [{{ name = {name} }}]\nqueue = [{{ name = {name}, topics = [{name}] }}]"),
         _ => format!("queue = [{{ name = {name} }}]"),
     };
-    format!("# To keep the order of each aggregate's events, end the names in .fifo.\n{keys}")
+    format!("# Only names that end in .fifo keep the order of each aggregate's events.\n{keys}")
 }
 
 /// Writes an HTTP destination. A private or unencrypted endpoint needs its network in `allow_networks`.

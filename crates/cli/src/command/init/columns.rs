@@ -13,7 +13,7 @@ use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::{Identifier, OUTBOX_OPTIONAL, OUTBOX_REQUIRED, OutboxMapping};
 
 use super::arguments::Arguments;
-use super::draft::{Draft, DraftMode, usage};
+use super::draft::{Draft, usage};
 use super::existing::Existing;
 use super::statuses;
 
@@ -66,10 +66,17 @@ pub async fn section(
 
     let is_consign_table = column("lease_token").is_some();
     if !is_consign_table {
-        draft.has_poller_order = column("aggregate_id").is_some() && column("sequence").is_some();
         draft
             .notes
             .push(format!("stop any other program that publishes from {table} before you start consign."));
+    }
+
+    if draft.keeps_order && column("sequence").is_none() {
+        draft.notes.push(
+            "ordered mode sorts this table by created_at, which is not exact. If a column has a serial number, pass \
+             --column sequence=NAME."
+                .into(),
+        );
     }
 
     let statuses =
@@ -88,11 +95,8 @@ pub async fn section(
         draft.set("id_bytes", order.word());
     }
 
-    // Only exclusive mode needs the order index, so this table was meant to keep its order. Let `mode::section`
-    // choose a mode, because the default keeps none.
-    if is_consign_table && consign_store::outbox::order_index::has_order_index(database, mapping).await? {
-        draft.mode = DraftMode::Undecided;
-    }
+    draft.supports_leader =
+        consign_store::outbox::order_index::supports_order_index(database, mapping).await?;
     Ok(errors)
 }
 

@@ -24,17 +24,6 @@ pub use crate::command::usage::{Usage, usage};
 /// Maximum length of an answer, in bytes.
 const ANSWER_MAX: usize = 4096;
 
-/// The relay mode of a draft.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum DraftMode {
-    /// The config has no `mode`.
-    Default,
-    /// The table has consign's own layout, and `mode::section` chooses its mode once the destination is known.
-    Undecided,
-    Exclusive,
-    Ordered,
-}
-
 /// The text of the new config, and what `init` has learned while writing it.
 #[derive(Clone)]
 pub struct Draft {
@@ -49,9 +38,10 @@ pub struct Draft {
     pub debezium: Option<Vec<Column>>,
     /// Set for a source table: its rows counted by state, and its first message.
     pub survey: Option<SourceSurvey>,
-    pub mode: DraftMode,
-    /// Whether a poller's table that gets consign's columns already has a key and a sequence.
-    pub has_poller_order: bool,
+    /// Whether a new queue or topic should keep the order of events.
+    pub keeps_order: bool,
+    /// False for an existing table with consign's columns that cannot get the order index.
+    pub supports_leader: bool,
     /// The PostgreSQL schema that a flag, an answer or the URL names for this service. It can be "none".
     pub schema: Option<String>,
     /// The first schema of the key `schema`, if a step has written that.
@@ -80,8 +70,8 @@ impl Draft {
             unset: BTreeMap::new(),
             debezium: None,
             survey: None,
-            mode: DraftMode::Default,
-            has_poller_order: false,
+            keeps_order: true,
+            supports_leader: true,
             schema: None,
             written_schema: None,
             new_table: None,
@@ -95,10 +85,6 @@ impl Draft {
     /// Returns the directory of the config.
     pub fn folder(&self) -> &Path {
         folder(&self.file)
-    }
-
-    pub fn is_ordered(&self) -> bool {
-        self.mode == DraftMode::Ordered
     }
 
     /// Appends fixed text. Text from users or servers must go through [`Self::set`] or [`Self::comment`].

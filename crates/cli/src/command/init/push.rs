@@ -35,21 +35,20 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, url: &str) -> any
         Usage("--push-to needs your service's URL, such as http://127.0.0.1:8000/events".into())
     );
 
-    // Pushes are concurrent, so exclusive mode would not keep their order.
-    let leader_keeps_order = false;
-    mode::section(draft, arguments, leader_keeps_order)?;
-    // Ordered mode has written `[relay]`, and has no such delay by default.
-    if !draft.is_ordered() {
-        draft.add("\n[relay]\nsweep_delay_seconds = 0    # retries a crashed relay's pushes as soon as their lease ends");
+    let has_relay_section = mode::section(draft, arguments)?;
+    // Ordered mode has no such delay by default.
+    if !draft.keeps_order {
+        if !has_relay_section {
+            draft.add("\n[relay]");
+        }
+        draft
+            .add("sweep_delay_seconds = 0    # retries a crashed relay's pushes as soon as their lease ends");
     }
 
     let url = draft.url(url, "PUSH_TO")?;
     draft.add("\n# Gets every event in a POST request. The handler deduplicates by the header webhook-id.\n[[consumer]]");
     draft.set("name", arguments.name.as_deref().unwrap_or("app"));
     draft.set("push_to", url);
-    if draft.is_ordered() {
-        draft.set("ordered", true);
-    }
     let config = draft.config()?;
     for (_, destination) in config.direct_consumers() {
         // The user may not have written the handler yet.

@@ -10,7 +10,7 @@ use consign_config::{Config, DestinationConfig};
 use consign_store::TypeSource;
 
 use super::arguments::Arguments;
-use super::draft::{Draft, DraftMode};
+use super::draft::Draft;
 
 /// Stands for the broker's URL if `--name-server` is given alone. Such a destination uses the classic protocol.
 pub const WITHOUT_PROXY: &str = "rocketmq:";
@@ -41,15 +41,15 @@ pub fn write_topic(draft: &mut Draft, url: &str, name: &str) {
     if url == WITHOUT_PROXY {
         // The relay chooses each key's queue, so an ordinary topic keeps the order.
         draft.add(&format!("topic = [{{ name = {name} }}]"));
-        if matches!(draft.mode, DraftMode::Exclusive | DraftMode::Ordered) {
+        if draft.keeps_order {
             draft.notes.push("to keep the order, listeners must consume in orderly mode.".into());
         }
         return;
     }
-    if draft.is_ordered() {
+    if draft.keeps_order {
         draft.set("message_type", "fifo");
     }
-    let kind = if draft.is_ordered() { ", type = \"fifo\"" } else { "" };
+    let kind = if draft.keeps_order { ", type = \"fifo\"" } else { "" };
     draft.add(&format!("topic = [{{ name = {name}{kind} }}]\ngroup = [{{ name = {name}, topic = {name} }}]"));
 }
 

@@ -15,7 +15,7 @@ use consign_store::Database;
 use consign_store::mapping::{Identifier, OutboxMapping};
 
 use super::arguments::Arguments;
-use super::draft::{Draft, DraftMode, Usage, usage};
+use super::draft::{Draft, Usage, usage};
 use super::existing::Existing;
 use super::mode;
 use super::replaced::ReplacedConfig;
@@ -45,11 +45,6 @@ pub async fn section(
         confirm_new_table(draft, arguments, &table, names)?;
         write_new_table(draft, arguments, &table)?;
         production::sections(draft);
-        draft.mode = DraftMode::Undecided;
-        // SQLite has no exclusive mode, whatever the destination.
-        if is_file {
-            mode::section(draft, arguments, false)?;
-        }
         return Ok(Vec::new());
     };
 
@@ -71,22 +66,11 @@ pub async fn section(
         arguments.column.iter().any(|(standard, _)| OWN_COLUMNS.contains(&standard.as_str()));
     if arguments.add_columns || is_migrated || names_own_column {
         reject_source_flags(arguments, &format!("{} has or gets consign's own columns", table.name))?;
-        if arguments.ordered.is_some() || arguments.push_to.is_some() {
-            draft.mode = DraftMode::Undecided;
-            if !has("sequence") && arguments.column.iter().all(|(standard, _)| standard != "sequence") {
-                draft.notes.push(
-                    "ordered mode sorts this table by created_at, which is not exact. If a column has a serial \
-                     number, pass --column sequence=NAME."
-                        .into(),
-                );
-            }
-        }
         return columns::section(draft, arguments, &table).await;
     }
 
-    let outbox_start = draft.text.len();
     source::section(draft, arguments, &table, names).await?;
-    mode::select_for_source_table(draft, arguments, outbox_start)?;
+    mode::check_source_table(draft, arguments)?;
     Ok(Vec::new())
 }
 

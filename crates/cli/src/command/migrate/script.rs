@@ -19,14 +19,14 @@ pub struct Arguments {
     /// With --dialect postgres: create this schema, and put the tables into it.
     #[arg(long, requires = "dialect", value_name = "NAME", value_parser = Identifier::column)]
     schema: Option<Identifier>,
-    /// With --dialect: give the new outbox table the index for ordered mode, instead of the order index.
+    /// With --dialect: give the new outbox table only the index of ordered mode. By default, it gets those of both ordered and
+    /// exclusive mode.
     #[arg(long, requires = "dialect", conflicts_with = "from")]
     ordered: bool,
-    /// With --dialect: give the new outbox table the order index, with which exclusive mode keeps the order of events.
-    /// That is the default, except with --ordered.
+    /// With --dialect: give the new outbox table only the index of exclusive mode, the order index.
     #[arg(long, requires = "dialect", conflicts_with = "from")]
     exclusive: bool,
-    /// With --dialect: omit the order index, which only exclusive mode needs.
+    /// With --dialect: omit the indexes of both modes, which competing mode does not need.
     #[arg(long, requires = "dialect", conflicts_with_all = ["from", "exclusive"])]
     no_order_index: bool,
     /// With --dialect: omit the push index of the marker table, which only the verification of pushes needs.
@@ -50,10 +50,10 @@ pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
         output::print_error("--exclusive does not apply to SQLite, which has no exclusive mode: remove it");
         return Ok(Exit::Usage);
     }
-    if arguments.exclusive || !(arguments.ordered || arguments.no_order_index) {
-        script = script.with_exclusive();
-    }
-    let script = if arguments.ordered { script.with_order() } else { script };
+    // Without a config, the mode is unknown, so the table must suit each default.
+    let suits_every_mode = !(arguments.exclusive || arguments.ordered || arguments.no_order_index);
+    let script = if arguments.exclusive || suits_every_mode { script.with_exclusive() } else { script };
+    let script = if arguments.ordered || suits_every_mode { script.with_order() } else { script };
     let script = if arguments.no_push_index { script } else { script.with_push_index() };
 
     let from = arguments.from.unwrap_or_default();
@@ -66,7 +66,8 @@ pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
     };
     if statements.is_empty() {
         eprintln!(
-            "migrate: tables of schema version {from} need no change for this release, so there is nothing to upgrade"
+            "migrate: tables of schema version {from} need no change for this release, so there is nothing to upgrade. \
+             If the outbox lacks the index of your mode, `consign migrate` builds it"
         );
         return Ok(Exit::Fine);
     }

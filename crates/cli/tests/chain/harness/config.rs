@@ -8,10 +8,15 @@ use toml::{Table, Value};
 use super::Deployment;
 use super::command::run_command;
 
-/// Short polling and retry intervals. The lease is long, because a lease that expires on a slow machine would publish
+/// The mode in the configs of this module. Their tests use tables without an index for the order, or let events overtake
+/// a failed one. Tests of the default mode write their own config.
+pub const COMPETING: &str = "mode = \"competing\"\n";
+
+/// [`COMPETING`], with short polling and retry intervals. The lease is long, because a lease that expires on a slow machine would publish
 /// duplicates and count extra attempts.
 pub const SHORT_INTERVALS: &str = "
 [relay]
+mode = \"competing\"
 lease_seconds = 60
 publish_deadline_seconds = 40
 margin_seconds = 1
@@ -68,6 +73,16 @@ impl Deployment {
         let text = self.read_config();
         assert!(text.contains(old), "{old:?} is missing in:\n{text}");
         self.write_config(&text.replace(old, new));
+    }
+
+    /// Replaces [`COMPETING`] in consign.toml, and migrates. Exclusive mode gets a new outbox, because the minimal table
+    /// cannot have the order index.
+    pub async fn switch_mode(&self, mode: &str) {
+        self.replace_in_config(COMPETING, &format!("mode = \"{mode}\"\n"));
+        if mode == "exclusive" {
+            self.run("DROP TABLE outbox_event").await;
+        }
+        run_command(&["migrate"], &self.config).assert_success();
     }
 
     /// Writes a changed copy of consign.toml next to the original, and returns its path.
@@ -242,9 +257,15 @@ pub fn section_mut<'t>(table: &'t mut Table, key: &str) -> &'t mut Table {
 pub fn base_config(store: &str) -> String {
     format!(
         "[store]\nurl = \"{store}\"\n\n\
-         [relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\nmargin_seconds = 2\npoll_max_milliseconds = 50\n\
+         [relay]\n{COMPETING}lease_seconds = 60\npublish_deadline_seconds = 40\nmargin_seconds = 2\npoll_max_milliseconds = 50\n\
          sweep_seconds = 1\nsweep_delay_seconds = 1\n\n[retry]\nbase_seconds = 1\ncap_seconds = 1\n\n"
     )
+}
+
+/// Like [`base_config`], but leaves the mode to the consumer if its `keys` have `ordered = true`.
+pub fn base_config_for_consumer(store: &str, keys: &str) -> String {
+    let base = base_config(store);
+    if keys.contains("ordered = true") { base.replace(COMPETING, "") } else { base }
 }
 
 /// Returns the config of the consumer `points-award`, which adds an order's amount to the user's points. `keys` are extra

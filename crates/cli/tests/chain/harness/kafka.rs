@@ -9,6 +9,7 @@ use consign_broker::kafka::{Admin, ConnectOptions};
 use consign_testkit::process::output;
 use serde_json::Value;
 
+use super::config::COMPETING;
 use super::{Broker, Database, Deployment};
 
 pub const EXAMPLE: &str = include_str!("../../../../../examples/kafka/consign.toml");
@@ -26,12 +27,17 @@ impl Deployment {
         // The lease and the deadline are long, because their expiry on a slow machine would publish duplicates.
         const RELAY: &str = "[relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\npoll_max_milliseconds = 100\n[setup]";
         let deployment = Self::new(Database::Postgres, Broker::Kafka).await;
-        // Each test selects its own mode.
+        // A test that states no mode gets competing relays.
         let example = example.replace("[relay]\nmode = \"exclusive\"\n", "");
         let text = changes.iter().fold(example.replace("[setup]", RELAY), |text, (from, to)| {
             assert!(text.contains(from), "{from:?} is not in the example");
             text.replace(from, to)
         });
+        let text = if text.contains("mode = ") {
+            text
+        } else {
+            text.replace("[relay]\n", &format!("[relay]\n{COMPETING}"))
+        };
         let text = text
             .replace("postgres://postgres@127.0.0.1:23032/points_kafka", &deployment.store_url())
             .replace("kafka://127.0.0.1:23092", &Broker::Kafka.url())

@@ -35,7 +35,7 @@ impl Deployment {
     /// Like [`Deployment::rocketmq_example`], on the given cluster.
     pub async fn rocketmq_example_on(broker: Broker, change: impl FnOnce(&mut Table)) -> Self {
         Self::fifo_rocketmq_example(broker, |table| {
-            table.remove("relay");
+            table["relay"]["mode"] = "competing".into();
             let points = section_mut(section_mut(table, "destination"), "points");
             points.remove("message_type");
             for topic in points["topic"].as_array_mut().unwrap() {

@@ -1,5 +1,7 @@
 //! With the config of `init --yes`, consumers apply the events of each aggregate in order.
 
+use consign_config::{Config, Environment};
+use consign_core::relay::Order;
 use consign_testkit::servers::closed_port;
 
 use crate::harness::command::{CommandOutput, run_command, set_up};
@@ -92,6 +94,11 @@ async fn a_backlog_from_postgres_to_kafka_is_applied_in_order_although_the_leade
     assert_order_survives_a_crash(&deployment).await;
 }
 
+fn is_ordered(deployment: &Deployment) -> bool {
+    Config::load(&deployment.config, &Environment::default()).unwrap().relay.settings.order
+        != Order::Competing
+}
+
 fn init_pushes(deployment: &Deployment, flags: &[&str]) -> CommandOutput {
     let store = deployment.store_url();
     let endpoint = format!("http://127.0.0.1:{}/events", closed_port());
@@ -113,21 +120,37 @@ async fn pushes_keep_the_order_of_a_pollers_table_with_a_key_and_a_sequence() {
         (&[KEY, "--add-columns"], HELD_BACK),
         (&[KEY, "--ordered=no"], "can overtake each other"),
         (&[], "can overtake each other"),
-        (&["--add-columns"], "in no order"),
+        (&["--add-columns"], HELD_BACK),
     ] {
         init_pushes(&deployment, flags).assert_stdout(0, &[note]);
-        assert_eq!(deployment.read_config().contains("\nordered = true"), note == HELD_BACK, "{flags:?}");
+        assert_eq!(is_ordered(&deployment), note == HELD_BACK, "{flags:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pushes_from_consigns_own_table_are_ordered_only_on_request() {
+async fn pushes_from_consigns_own_table_are_ordered_unless_the_user_declines() {
     let deployment = Deployment::on_sqlite(Broker::Embedded);
 
-    init_pushes(&deployment, &["--ordered=yes"]).assert_stdout(0, &["are published in order", "holds back"]);
-    init_pushes(&deployment, &[]).assert_stdout(0, &["in no order"]);
-    run_command(&["migrate"], &deployment.config).assert_success();
-    init_pushes(&deployment, &[]).assert_stdout(0, &["in no order"]);
+    init_pushes(&deployment, &[]).assert_stdout(0, &["are published in order", "holds back"]);
+    assert!(is_ordered(&deployment) && !deployment.read_config().contains("[relay]"));
+
+    init_pushes(&deployment, &["--ordered=no"]).assert_success();
+    assert_contains(&deployment.read_config(), &["mode = \"competing\"\nsweep_delay_seconds = 0"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_table_that_cannot_get_the_order_index_gets_ordered_mode() {
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    deployment.run("CREATE TABLE outbox (id TEXT PRIMARY KEY, type TEXT, payload TEXT)").await;
+    let store = deployment.store_url();
+    let init = ["init", "--database", &store, "--broker", "embedded:q.db", "--add-columns", "--yes"];
+
+    run_command(&init, &deployment.config).assert_stdout(0, &["not exact", "holds back"]);
+
+    set_up(&deployment.config);
+    assert!(is_ordered(&deployment));
+    run_command(&["run", "--until-idle"], &deployment.config).assert_success();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -139,13 +162,13 @@ async fn the_advised_flags_give_an_existing_table_ordered_pushes() {
     let init = |flags: &[&str]| init_pushes(&deployment, flags);
 
     init(&["--ordered=no"])
-        .assert_stdout(0, &["--ordered yes --column aggregate_id=NAME, which sets ordered = true"]);
-    assert!(!deployment.read_config().contains("ordered"));
+        .assert_stdout(0, &["--ordered yes --column aggregate_id=NAME, which sets mode = \"ordered\""]);
+    assert!(!is_ordered(&deployment));
     init(&["--ordered=yes"]).assert_rejected(2, &["--column aggregate_id=NAME"]);
     init(&["--ordered=yes", "--column=aggregate_id=order_no"])
         .assert_stdout(0, &["holds back the later events"]);
-    assert_contains(&deployment.read_config(), &["\nordered = true"]);
+    assert!(is_ordered(&deployment));
     init(&["--ordered=yes", "--column=aggregate_id=order_no", "--add-columns"])
         .assert_stdout(0, &["not exact"]);
-    assert_contains(&deployment.read_config(), &["\nordered = true"]);
+    assert!(is_ordered(&deployment));
 }

@@ -4,13 +4,13 @@ use std::os::unix::fs::PermissionsExt;
 
 use super::pushes::Handler;
 use crate::harness::command::{run_command, run_json, run_trace};
-use crate::harness::config::base_config;
+use crate::harness::config::base_config_for_consumer;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::init::complaints;
 
 pub(super) fn pushing(handler: &Handler, rest: &str) -> Deployment {
     let deployment = Deployment::on_sqlite(Broker::Embedded);
-    let base = base_config(&deployment.store_url());
+    let base = base_config_for_consumer(&deployment.store_url(), rest);
     deployment.write_config(&format!(
         "{base}[[consumer]]\nname = 'billing'\npush_to = '{}'\nretry_delay_seconds = 0\n{rest}",
         handler.url
@@ -27,7 +27,7 @@ async fn init_writes_a_config_that_pushes_signed_events(database: Database) {
     let url = handler.url.split('?').next().unwrap();
     let init = ["init", "--database", &store, "--push-to", url, "--yes", "--force"];
     run_command(&init, config).assert_stdout(0, &["has a new signing key", "consign migrate && consign run"]);
-    assert_contains(&deployment.read_config(), &["[relay]\nsweep_delay_seconds = 0"]);
+    assert!(!deployment.read_config().contains("[relay]"), "the default mode suits pushes");
     let key_file = config.with_file_name("webhook.key");
     let key = std::fs::read_to_string(&key_file).unwrap();
     assert_eq!(key_file.metadata().unwrap().permissions().mode() & 0o777, 0o600);

@@ -359,8 +359,7 @@ async fn responses_that_the_outbox_rejects_block_no_event() {
 async fn a_killed_leader_causes_no_double_charge() {
     let deployment = Deployment::on_mysql_and_rabbitmq().await;
     let stub = provider(&deployment).await;
-    deployment
-        .copy_config("consign.toml", |text| text.replacen("[relay]\n", "[relay]\nmode = 'exclusive'\n", 1));
+    deployment.switch_mode("exclusive").await;
     for (order, kind) in [(1, "keyed"), (2, "blind")] {
         request(&deployment, kind, order, &[]).await;
         let mut relay = Child::start(

@@ -211,7 +211,7 @@ async fn a_forbidden_table_is_not_shown_as_empty(database: Database) {
     let store = deployment.store_url();
     let with_store = |url: &str| {
         format!(
-            "[store]\nurl = '{url}'\n[destination.main]\ntype = 'embedded'\npath = 'queue.db'\n\
+            "relay.mode = 'competing'\n[store]\nurl = '{url}'\n[destination.main]\ntype = 'embedded'\npath = 'queue.db'\n\
              queue = [{{ name = 'bills', bindings = ['*'] }}]\n[[route]]\nevent_type = '*'\ndestination = 'main'\n\
              [[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'bills'\nexternal = true\n"
         )

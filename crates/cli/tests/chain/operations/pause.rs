@@ -36,7 +36,8 @@ async fn pauses_hold_in_exclusive_mode() {
 
 async fn pauses_hold_in_two_processes_and_after_a_restart(deployment: Deployment, mode: &str) {
     deployment.copy_config("consign.toml", |text| format!("{OTHER}{text}\n{LISTEN}"));
-    let environment = [("CONSIGN__RELAY__MODE", mode), ("CONSIGN__SETUP__ON_START", "true")];
+    deployment.switch_mode(mode).await;
+    let environment = [("CONSIGN__SETUP__ON_START", "true")];
     let start = || Child::start("run", &deployment.config, &environment);
     let first = start();
     let second = start();

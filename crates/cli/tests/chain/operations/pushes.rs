@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use crate::harness::child::drain;
 use crate::harness::command::{in_parallel, run_command, run_json, run_trace, set_up};
-use crate::harness::config::base_config;
+use crate::harness::config::{base_config, base_config_for_consumer};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
@@ -129,7 +129,7 @@ fn push_config(store: &str, handler: &Handler, rest: &str) -> String {
     format!(
         "{}[destination.main]\ntype = 'embedded'\npath = 'queue.db'\nqueue = [{{ name = 'bills', bindings = ['*'] }}]\n\
          [[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'bills'\npush_to = '{}'\n{rest}",
-        base_config(store),
+        base_config_for_consumer(store, rest),
         handler.url
     )
 }

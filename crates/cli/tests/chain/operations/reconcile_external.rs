@@ -18,7 +18,7 @@ const CONSUMER: &str = "[[consumer]]\nname = 'billing'\nsource = 'main'\nqueue =
 
 fn common_config(deployment: &Deployment) -> String {
     format!(
-        "store.url = '{}'\n{WORK}grace_seconds = 0\nverify_seconds = 1\n[destination.main]\ntype = 'embedded'\n\
+        "store.url = '{}'\nrelay.mode = 'competing'\n{WORK}grace_seconds = 0\nverify_seconds = 1\n[destination.main]\ntype = 'embedded'\n\
          path = '{QUEUE_FILE}'\nqueue = [{{ name = 'all', bindings = ['all'] }}]\n",
         deployment.store_url()
     )

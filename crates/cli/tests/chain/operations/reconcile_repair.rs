@@ -84,7 +84,7 @@ async fn an_event_with_a_marker_under_an_earlier_key_is_held_back(deployment: De
 async fn an_overtaken_event_is_held_back_and_the_newest_are_sent_in_order(deployment: Deployment) {
     deployment.replace_in_config("points + :amount", ":order_id");
     deployment.replace_in_config("[\"*\"]", "['nothing']");
-    deployment.replace_in_config("[relay]\n", "[relay]\nmode = 'ordered'\n");
+    deployment.switch_mode("ordered").await;
     deployment.replace_in_config("attempts_max = 2", "workers = 1");
     deployment.append_config(&format!("{WORK}grace_seconds = 0"));
     set_up(&deployment.config);

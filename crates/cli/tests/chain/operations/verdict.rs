@@ -42,7 +42,7 @@ async fn a_read_only_database_is_a_problem_but_a_read_only_role_or_a_reconciled_
     let deployment = Deployment::on_postgres_and_embedded().await;
     let config = &deployment.config;
     let database = deployment.postgres();
-    deployment.replace_in_config("[relay]\n", "[relay]\nmode = 'exclusive'\n");
+    deployment.switch_mode("exclusive").await;
     let checks = deployment.write_file(
         "checks.toml",
         &format!(
@@ -96,7 +96,7 @@ async fn a_read_only_shard_is_a_problem_of_its_own_outbox() {
 async fn a_wrong_broker_login_is_one_problem_and_a_dead_event_is_another() {
     let deployment = Deployment::on_mysql_and_rabbitmq().await;
     let config = &deployment.config;
-    deployment.replace_in_config("[relay]\n", "[relay]\nmode = 'exclusive'\n");
+    deployment.switch_mode("exclusive").await;
     set_up(config);
     let url = deployment.broker.url();
     deployment.replace_in_config(&url, &url.replace('@', "-mistaken@"));

@@ -98,6 +98,7 @@ async fn use_external_consumer(deployment: &Deployment) {
     deployment.run("INSERT INTO processed VALUES ('e-1')").await;
     deployment.write_config(&format!(
         r#"store.url = "{}"
+        relay.mode = "competing"
         route = [{{ event_type = "OrderPaid", destination = "main", key = "paid" }}]
         {EVERY_SECOND}
         [destination.main]
@@ -278,6 +279,7 @@ async fn a_table_of_the_consumer_is_matched_by_event_type_and_may_be_cleaned_up(
     deployment.run("CREATE TABLE processed (message_id VARCHAR(64) PRIMARY KEY)").await;
     deployment.write_config(&format!(
         r#"store.url = "{}"
+        relay.mode = "competing"
         route = [{{ event_type = "*", destination = "main", key = "all" }}]
         {EVERY_SECOND}
         [destination.main]
@@ -324,7 +326,7 @@ async fn accepted_pushes_without_markers_are_missing_after_the_processing_time_a
 ) {
     let handler = Handler::start().await;
     deployment.write_config(&format!(
-        "store.url = '{}'\n{EVERY_SECOND}\n[[consumer]]\nname = 'points-award'\npush_to = '{}'\nprocessing_seconds = 600",
+        "store.url = '{}'\nrelay.mode = 'competing'\n{EVERY_SECOND}\n[[consumer]]\nname = 'points-award'\npush_to = '{}'\nprocessing_seconds = 600",
         deployment.store_url(),
         handler.url
     ));

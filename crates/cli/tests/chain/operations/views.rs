@@ -65,8 +65,7 @@ async fn the_verdict_is_not_ok_while_work_waits_and_nothing_runs() {
 async fn events_without_a_leader_are_a_problem_at_once() {
     let deployment = Deployment::on_postgres_and_embedded().await;
     let config = &deployment.config;
-    deployment.replace_in_config("[relay]\n", "[relay]\nmode = 'exclusive'\n");
-    run_command(&["migrate"], config).assert_success();
+    deployment.switch_mode("exclusive").await;
     deployment.insert_payment("e-1", 1, 7, 10).await;
 
     run_command(&["status"], config).assert_stdout(0, &["PROBLEMS: 1 error", "\n  $ consign run\n"]);

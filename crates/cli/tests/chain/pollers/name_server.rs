@@ -84,10 +84,9 @@ async fn a_new_outbox_gets_exclusive_mode_or_for_a_fifo_topic_ordered_mode() {
     let deployment = Deployment::new(Database::MySql, Broker::RocketMq).await;
     let topic = deployment.topic();
 
-    init(&deployment, &format!("--name {topic}")).assert_stdout(0, &["orderly mode"]);
-    assert_contains(&deployment.read_config(), &["\nmode = \"exclusive\""]);
+    init(&deployment, &format!("--name {topic}"))
+        .assert_stdout(0, &["orderly mode", "Later events overtake"]);
 
     create_topic(&deployment, TopicKind::Fifo).await;
-    init(&deployment, &format!("--topic {topic}")).assert_success();
-    assert_contains(&deployment.read_config(), &["\nmode = \"ordered\""]);
+    init(&deployment, &format!("--topic {topic}")).assert_stdout(0, &["holds back the later events"]);
 }

@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 use toml::Value;
 
 use crate::harness::command::run_command;
+use crate::harness::config::COMPETING;
 use crate::harness::{Broker, Database, Deployment, QUEUE_FILE};
 use crate::operations::pushes::Handler;
 
@@ -62,6 +63,12 @@ impl Upgrade {
         let config = read(if database == Database::Sqlite { "sqlite.toml" } else { "consign.toml" });
         // The configs of formats up to 9 may call the key `duplicates` by this other name.
         let config = config.replace("second_copy =", "duplicates =");
+        // The changelog's step for a config that has no default mode. The other dumps without a mode get their default.
+        let config = match scenario {
+            None => config.replace("[relay]\n", &format!("[relay]\n{COMPETING}")),
+            Some("records") if database == Database::Sqlite => format!("{config}\n[relay]\n{COMPETING}"),
+            Some(_) => config,
+        };
         let config = config.replace("${DATABASE_URL}", &deployment.store_url());
         deployment.write_config(&config.replace("${HANDLER_URL}", &handler.url));
         let tables = read(&format!("{name}.sql"));

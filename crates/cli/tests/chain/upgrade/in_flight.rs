@@ -8,6 +8,7 @@ use consign_testkit::waiting::{QUICKLY, poll};
 use super::dump::{Event, Upgrade};
 use crate::harness::child::drain;
 use crate::harness::command::{run_command, run_json};
+use crate::harness::config::COMPETING;
 use crate::harness::{Child, WAIT_LIMIT};
 
 /// Longer than every lease and retry delay of the old config.
@@ -32,6 +33,18 @@ pub async fn the_leases_of_the_old_relay_last_until_they_expire(upgrade: Upgrade
     let mut expected = [published, vec!["new".into()]].concat();
     expected.sort();
     assert_eq!(publishes(&upgrade).await, expected);
+}
+
+/// The scenario has pushes beside other destinations.
+pub async fn without_a_mode_the_relay_does_not_start_and_the_commands_work(upgrade: Upgrade) {
+    let deployment = &upgrade.deployment;
+    let published = publishes(&upgrade).await;
+    deployment.replace_in_config(COMPETING, "");
+
+    run_command(&["run"], &deployment.config).assert_stderr(1, &["without a stated mode"]);
+
+    run_command(&["dead", "list"], &deployment.config).assert_success();
+    assert_eq!(publishes(&upgrade).await, published);
 }
 
 pub async fn each_event_in_flight_has_one_effect(upgrade: Upgrade) {

@@ -73,6 +73,7 @@ impl Store {
         let store = self.outbox(outbox)?;
         findings.extend(relay_options(config, outbox).engine_finding(store.database()).await?);
         findings.extend(store.findings().await?);
+        let refusal = self.mode_finding(config, outbox).await?;
         if let Some(table) = &outbox.append_only {
             findings.extend(store.append_only_findings(table).await?);
             // The rows cannot be read while the config does not fit the table.
@@ -95,9 +96,11 @@ impl Store {
             if config.destinations.values().any(|destination| destination.imitates_debezium()) {
                 findings.extend(debezium::findings(config, store.database(), table).await?);
             }
-        } else if config.has_leader(outbox) {
+        } else if config.has_leader(outbox) && refusal.is_none() {
             findings.extend(consign_store::outbox::order_index::exclusive_order_finding(&store).await?);
         }
+
+        findings.extend(refusal.clone());
 
         if let Ok(Some(owner)) = store.owner().await {
             let text = format!("{owner} is the leader of this outbox in exclusive mode");
@@ -116,6 +119,7 @@ impl Store {
         findings.extend(effects::findings(config, &store).await?);
         if let Some(settings) = order_settings(config) {
             let mut ordered = store.ordered(settings).ordered_findings().await?;
+            ordered.retain(|it| refusal.as_ref().is_none_or(|refusal| refusal.code != it.code));
             if outbox.append_only.is_some() {
                 // The source table's sequence defines the order, so do not report that the retry table's is fine.
                 ordered.retain(|it| it.code != "outbox-order-sequence" || it.severity != Severity::Fine);

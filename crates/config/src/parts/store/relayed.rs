@@ -22,6 +22,16 @@ impl Store {
         };
         self.home.reject_open_tables(tables_beside(config, outbox)).await
     }
+
+    /// Returns the error finding with which the relay of `outbox` refuses to start in its mode, if it does.
+    pub async fn mode_finding(
+        &self,
+        config: &Config,
+        outbox: &OutboxConfig,
+    ) -> anyhow::Result<Option<Finding>> {
+        let options = relay_options(config, outbox);
+        Ok(options.mode_finding(&self.database_of(outbox), &outbox_mapping(outbox)?).await?)
+    }
 }
 
 /// Returns an outbox in the mode of its relay, without querying the database.
@@ -29,13 +39,14 @@ pub fn open_relayed(store: &Store, config: &Config, outbox: &OutboxConfig) -> an
     Ok(relay_options(config, outbox).open_outbox(store.database_of(outbox), outbox_mapping(outbox)?))
 }
 
-/// Checks the engine and the tables of an outbox. Its relay must not start before this has succeeded.
+/// Checks the engine, the mode and the tables of an outbox. Its relay must not start before this has succeeded.
 pub async fn check_relayed(
     config: &Config,
     outbox: &OutboxConfig,
     opened: RelayOutbox,
 ) -> anyhow::Result<RelayOutbox> {
-    if let Some(finding) = relay_options(config, outbox).engine_finding(opened.table().database()).await? {
+    let options = relay_options(config, outbox);
+    if let Some(finding) = options.engine_finding(opened.table().database()).await? {
         bail!("{}: {}", finding.text, finding.fix);
     }
 
@@ -53,6 +64,9 @@ pub async fn check_relayed(
         }
     }
     opened.table().database().reject_open_tables(tables_beside(config, Some(outbox))).await?;
+    if let Some(finding) = options.mode_finding(opened.table().database(), &outbox_mapping(outbox)?).await? {
+        bail!("{}: {}", finding.text, finding.fix);
+    }
     Ok(opened.check_schema().await?)
 }
 

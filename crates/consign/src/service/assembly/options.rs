@@ -7,9 +7,11 @@ use consign_core::ports::StoreError;
 use consign_core::relay::{Order, RelaySettings};
 use consign_store::driver::identity;
 use consign_store::mapping::OutboxMapping;
+use consign_store::outbox::order_index::{NeededIndex, missing_index_finding};
 use consign_store::retention::{AttemptLog, Keeping, OnSent};
 use consign_store::{Backend, Database, Outbox, PayloadColumn, Schema, SourceTable};
 
+use super::ModeOrigin;
 use crate::partitions::{LEASE, PARTITIONS, RelayOutbox};
 use crate::retention::RetentionPeriods;
 
@@ -52,6 +54,7 @@ pub struct RelayOptions {
     /// The relay's name in the attempt log and in leases.
     pub relay_name: String,
     pub mode: RelayMode,
+    pub mode_origin: ModeOrigin,
     pub settings: RelaySettings,
     /// Number of partitions across which ordered relays distribute aggregates.
     pub partitions: u16,
@@ -82,6 +85,7 @@ impl RelayOptions {
             outbox_name: outbox_name.into(),
             relay_name: relay_name.into(),
             mode,
+            mode_origin: ModeOrigin::Stated,
             settings,
             partitions: PARTITIONS,
             partition_lease: LEASE,
@@ -112,6 +116,35 @@ impl RelayOptions {
             return Ok(None);
         }
         identity::order_finding(database, self.is_single_writer).await
+    }
+
+    /// Returns an error finding if the relay must not start: it has no mode, or the table lacks the index of a leader or
+    /// of a default. A stated ordered mode keeps the order without its index.
+    pub async fn mode_finding(
+        &self,
+        database: &Database,
+        mapping: &OutboxMapping,
+    ) -> Result<Option<Finding>, StoreError> {
+        let needed = match (&self.mode, self.mode_origin) {
+            (_, ModeOrigin::Undecided) => return Ok(Some(Self::undecided_finding())),
+            (RelayMode::Exclusive, _) => NeededIndex::Order,
+            (RelayMode::Ordered, ModeOrigin::Default) => NeededIndex::Aggregate,
+            (RelayMode::Ordered | RelayMode::Competing | RelayMode::Source(_), _) => return Ok(None),
+        };
+        missing_index_finding(database, mapping.clone(), needed).await
+    }
+
+    fn undecided_finding() -> Finding {
+        Finding::error(
+            "mode-undecided",
+            "relay.mode",
+            "the relay does not start without a stated mode, because no mode suits all the destinations, handlers and \
+             tables of its events",
+            "set mode in [relay]. \"ordered\" keeps the order of each aggregate, but an event that fails at one \
+             receiver holds back its aggregate for all. \"exclusive\" keeps the order only for brokers, and needs a \
+             database server. \"competing\" keeps no order. In Rust, use `RelaySettings::ordered`, \
+             `Consign::exclusive` or `Consign::competing`",
+        )
     }
 
     /// Returns what the outbox retains about finished publishes.

@@ -143,8 +143,9 @@ impl Link<'_> {
 
         let mut steps = Vec::new();
         // Drop the invalid index that an interrupted concurrent build of the same columns left behind.
+        let keys = columns.split(" WHERE ").next().unwrap_or_default().replace('"', "");
         for invalid in introspect_table(&mut self.session(), INTROSPECT_INVALID_INDEXES, &table).await? {
-            if columns == format!("({})", invalid.get::<String>("columns")?) {
+            if keys == format!("({})", invalid.get::<String>("columns")?).replace('"', "") {
                 steps
                     .push(online_step(format!("DROP INDEX CONCURRENTLY {}", invalid.get::<String>("name")?)));
             }

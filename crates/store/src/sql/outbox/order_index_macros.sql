@@ -23,9 +23,7 @@ due."sequence"
 -- @define order_index_definition
 ("status", "sequence", "available_at")
 
--- The statements that `doctor` suggests for an existing table. They do not block writes.
+-- The statement that `doctor` suggests for that earlier index. It does not block writes.
 
--- @define add_order_index
-CREATE INDEX "idx_order" ON "outbox_event" @order_index_definition
 -- @define replace_order_index
 ALTER TABLE "outbox_event" DROP INDEX "idx_order", ADD INDEX "idx_order" @order_index_definition, ALGORITHM = INPLACE, LOCK = NONE

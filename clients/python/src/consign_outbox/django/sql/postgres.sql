@@ -1,4 +1,4 @@
--- consign schema version 6 for postgres
+-- consign schema version 7 for postgres
 CREATE SCHEMA IF NOT EXISTS "consign";
 
 CREATE TABLE IF NOT EXISTS "consign"."outbox_event" (

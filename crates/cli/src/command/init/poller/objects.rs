@@ -18,8 +18,8 @@ use toml::Table;
 use super::route::{PollerBroker, PollerRoute};
 use super::rows::{PollerRows, resolve};
 use crate::command::init::arguments::Arguments;
+use crate::command::init::destination_keys;
 use crate::command::init::draft::{Draft, Usage, usage};
-use crate::command::init::{destination_keys, mode};
 
 /// Each exchange needs a destination, and each destination a connection.
 const EXCHANGES_MAX: usize = 64;
@@ -265,7 +265,6 @@ impl ReachedBroker {
         draft.set(self.broker.noun(), entries);
         if is_fifo {
             draft.set("message_type", "fifo");
-            mode::select_for_fifo_topic(draft);
         }
         Ok(())
     }

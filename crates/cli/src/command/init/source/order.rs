@@ -9,7 +9,10 @@ use consign_config::{Config, DestinationConfig};
 use consign_core::relay::Order;
 use consign_store::SourceTable;
 
-use crate::command::init::mode::{HOLD_BACK_NOTE, ORDER_KEEPING_TYPES, order_flags};
+use crate::command::init::mode::{HOLD_BACK_NOTE, order_flags};
+
+/// The destination types that always keep the order in which a leader publishes. RocketMQ does so only without a proxy.
+const ORDER_KEEPING_TYPES: [&str; 3] = ["kafka", "rabbitmq", "embedded"];
 
 /// Returns the notes about the order of `table`'s events.
 pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
@@ -21,9 +24,10 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
         ];
     };
 
-    let is_pushed = config.direct_consumers().next().is_some();
-    let setting = if is_pushed { "ordered = true in [[consumer]]" } else { "mode = \"ordered\" in [relay]" };
-    let remedy = format!("run init again with --force {}, which sets {setting}", order_flags(table));
+    let remedy = format!(
+        "run init again with --force {}, which sets mode = \"ordered\" in [relay]",
+        order_flags(table)
+    );
     let key = table.column("aggregate_id").map_or("topic or queue".into(), ToString::to_string);
     let guarantee = format!(
         "events with the same {key} are published in the order of {sequence}, provided that the transactions that \
@@ -69,9 +73,6 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
         )
     }];
 
-    if is_pushed && is_ordered_mode {
-        notes.push("if your handlers need no order, run init again with --force --ordered no.".into());
-    }
     if table.sequence == table.created_at {
         notes.push(format!(
             "{sequence} is a time, so the order is not exact: the events of one transaction, for example, can have \

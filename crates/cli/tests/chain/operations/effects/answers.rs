@@ -69,10 +69,7 @@ fn count(condition: &str) -> String {
 async fn failing_events_go_dead_while_others_are_sent(mode: &str) {
     let deployment = Deployment::on_mysql_and_rabbitmq().await;
     configure(&deployment, &Arc::default()).await;
-    deployment.copy_config("consign.toml", |text| {
-        text.replacen("[relay]\n", &format!("[relay]\nmode = '{mode}'\n"), 1)
-    });
-    assert_eq!(run_command(&["migrate"], &deployment.config).code, 0);
+    deployment.switch_mode(mode).await;
     for (prefix, say) in [("firewall", "403 blocked"), ("crash", "500 oops"), ("soft", "200 no")] {
         insert(&deployment, prefix, 10, say).await;
     }

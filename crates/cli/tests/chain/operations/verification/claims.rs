@@ -66,7 +66,7 @@ async fn a_first_event_can_be_lost_and_deleting_its_row_does_not_verify_it(deplo
 async fn pushes_without_markers_are_a_warning_without_any_index(deployment: Deployment) {
     let handler = Handler::start().await;
     deployment.write_config(&format!(
-        "store.url = '{}'\n{EVERY_SECOND}\n[[consumer]]\nname = 'points-award'\npush_to = '{}'\nevents = ['OrderPaid']",
+        "store.url = '{}'\nrelay.mode = 'competing'\n{EVERY_SECOND}\n[[consumer]]\nname = 'points-award'\npush_to = '{}'\nevents = ['OrderPaid']",
         deployment.store_url(),
         handler.url
     ));

@@ -155,7 +155,7 @@ async fn a_purge_and_a_restore_are_reported_by_business_keys_in_another_database
 async fn a_restored_database_of_a_push_handler_is_reported(deployment: Deployment) {
     let handler = Handler::start().await;
     deployment.write_config(&format!(
-        "store.url = '{}'\n{EVERY_SECOND}\n[[consumer]]\nname = 'points-award'\npush_to = '{}'\napplied.database = 'other'",
+        "store.url = '{}'\nrelay.mode = 'competing'\n{EVERY_SECOND}\n[[consumer]]\nname = 'points-award'\npush_to = '{}'\napplied.database = 'other'",
         deployment.store_url(),
         handler.url
     ));

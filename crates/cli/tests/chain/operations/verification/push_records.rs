@@ -31,7 +31,7 @@ const MARK: &str = "INSERT INTO consumed_operation (consumer_name, business_key,
 /// Replaces the config with one whose consumer pushes without a queue, and migrates.
 fn push_directly(deployment: &Deployment, push_to: &str, rest: &str) {
     deployment.write_config(&format!(
-        "store.url = '{}'\n{EVERY_SECOND}\n[[consumer]]\nname = 'points-award'\npush_to = '{push_to}'\n{rest}",
+        "store.url = '{}'\nrelay.mode = 'competing'\n{EVERY_SECOND}\n[[consumer]]\nname = 'points-award'\npush_to = '{push_to}'\n{rest}",
         deployment.store_url()
     ));
     run_command(&["migrate"], &deployment.config).assert_success();

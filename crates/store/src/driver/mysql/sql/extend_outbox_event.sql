@@ -52,6 +52,8 @@ ALTER TABLE `outbox_event` ALGORITHM = DEFAULT
 -- ? idx_pending_taken !idx_pending: , RENAME INDEX `idx_pending` TO `idx_pending_before`
 -- ? idx_aggregate_taken order_by_sequence: , RENAME INDEX `idx_aggregate` TO `idx_aggregate_before`
 -- ? idx_aggregate_taken order_by_date: , RENAME INDEX `idx_aggregate` TO `idx_aggregate_before`
+-- ? idx_order_taken order_index: , RENAME INDEX `idx_order` TO `idx_order_before`
+-- ? order_index: , ADD KEY `idx_order` @order_index_definition
 -- ? !idx_pending: , ADD KEY `idx_pending` (`status`, `available_at`, `event_id`)
 -- ? order_by_sequence: , ADD KEY `idx_aggregate` (`aggregate_id`, `status`, `sequence`
 -- ? order_by_sequence !untyped:     , `aggregate_type`

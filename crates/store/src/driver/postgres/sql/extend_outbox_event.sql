@@ -25,5 +25,6 @@
 -- ? !consign_sent_by: ALTER TABLE "outbox_event" ADD COLUMN consign_sent_by VARCHAR(128);
 -- ? !consign_claimed_at: ALTER TABLE "outbox_event" ADD COLUMN consign_claimed_at TIMESTAMPTZ;
 -- ? !idx_pending: CREATE INDEX ON "outbox_event" ("status", "available_at", "event_id");
+-- ? order_index: CREATE INDEX ON "outbox_event" @order_index_definition;
 -- ? order_by_sequence: CREATE INDEX ON "outbox_event" ("aggregate_id", "status", "sequence", "aggregate_type");
 -- ? order_by_date: CREATE INDEX ON "outbox_event" ("aggregate_id", "status", "created_at", "event_id", "aggregate_type");

@@ -9,5 +9,3 @@
 (due."sequence" + 0)
 -- @define order_index_definition
 (("sequence" + 0), "available_at") WHERE ("status" = 'NEW') IS TRUE
--- @define add_order_index
-CREATE INDEX CONCURRENTLY ON "outbox_event" @order_index_definition

@@ -1,0 +1,122 @@
+//! The mode of a config that states none.
+
+use consign::service::assembly::ModeOrigin;
+use consign_core::relay::Order;
+
+use super::*;
+
+const SERVER: &str = "store.url = 'mysql://app@localhost/shop'\n";
+const FILE: &str = "store.url = 'sqlite:shop.db'\n";
+const RABBITMQ: &str = "type = 'rabbitmq'\nurl = 'amqp://mq.example'";
+const CLASSIC: &str = "type = 'rocketmq'\nname_servers = ['ns.example:9876']\ntopic = [{ name = 't' }]";
+const PROXY: &str = "type = 'rocketmq'\nurl = 'rocketmq://mq.example:8081'\ntopic = [{ name = 't' }]";
+const FIFO: &str = "type = 'rocketmq'\nurl = 'rocketmq://mq.example:8081'\nmessage_type = 'fifo'\n\
+                    topic = [{ name = 't', type = 'fifo' }]";
+const PROVIDER: &str = "type = 'http'\nurl = 'https://api.example'\nduplicates = 'harmless'";
+
+/// Returns a destination, with a route for the event type of the same name.
+fn routed(name: &str, keys: &str) -> String {
+    format!(
+        "[destination.{name}]\n{keys}\n[[route]]\nevent_type = '{name}'\ndestination = '{name}'\nkey = 't'\n"
+    )
+}
+
+fn handler(name: &str) -> String {
+    format!("[[consumer]]\nname = '{name}'\nevents = ['{name}']\npush_to = 'http://127.0.0.1:8000/'\n")
+}
+
+fn mode(parts: &[&str]) -> &'static str {
+    let relay = read(&parts.concat()).unwrap().relay;
+    match relay.settings.order {
+        _ if relay.mode_origin == ModeOrigin::Undecided => "undecided",
+        Order::PerAggregate { .. } => "ordered",
+        Order::Competing if relay.exclusive => "exclusive",
+        Order::Competing => "competing",
+    }
+}
+
+#[test]
+fn the_receivers_decide_the_mode() {
+    let broker = routed("a", RABBITMQ);
+    let proxy = routed("b", PROXY);
+    let calls = routed("c", PROVIDER);
+    let app = handler("app");
+    let unrouted = format!("[destination.a]\n{RABBITMQ}\n");
+    let queue = format!("{unrouted}queue = [{{ name = 'q' }}]\n{app}source = 'a'\nqueue = 'q'\n");
+
+    for (parts, expected) in [
+        (&[SERVER, &broker][..], "exclusive"),
+        (&[SERVER, &broker, &routed("d", CLASSIC), &calls], "exclusive"),
+        (&[SERVER, &unrouted, &calls], "exclusive"),
+        (&[SERVER, &app], "ordered"),
+        (&[SERVER, &queue], "ordered"),
+        (&[SERVER, &routed("d", FIFO)], "ordered"),
+        (&[FILE, &broker], "ordered"),
+        (&[SERVER], "competing"),
+        (&[SERVER, &calls], "competing"),
+        (&[FILE, &proxy, &calls], "competing"),
+        (&[SERVER, &broker, &app], "undecided"),
+        (&[SERVER, &calls, &app], "undecided"),
+        (&[SERVER, &app, &handler("mail")], "undecided"),
+        (&[SERVER, &broker, &proxy], "undecided"),
+        (&[FILE, &broker, &calls], "undecided"),
+        (&[SERVER, "relay.mode = 'competing'\n", &broker], "competing"),
+        (&[SERVER, "relay.mode = 'exclusive'\n", &broker, &app], "exclusive"),
+        (&[SERVER, &broker, &app, "ordered = true"], "ordered"),
+    ] {
+        assert_eq!(mode(parts), expected, "{}", parts.concat());
+    }
+}
+
+#[cfg(feature = "aws")]
+#[test]
+fn only_a_fifo_queue_of_sqs_gets_ordered_mode() {
+    for (queue, key, expected) in
+        [("t", "t", "competing"), ("t.fifo", "t.fifo", "ordered"), ("t.fifo", "{aggregate_type}", "ordered")]
+    {
+        let keys =
+            format!("type = 'sqs'\nurl = 'sqs://us-east-1/123456789012'\nqueue = [{{ name = '{queue}' }}]");
+        let destination = routed("a", &keys).replace("key = 't'", &format!("key = '{key}'"));
+
+        assert_eq!(mode(&[SERVER, &destination]), expected, "{destination}");
+    }
+}
+
+#[test]
+fn a_source_table_keeps_its_leader_and_its_pushes_are_ordered_if_it_has_a_key_and_a_sequence() {
+    let source = |columns: &str| {
+        format!(
+            "[[outbox]]\n[outbox.source]\ntable = 'jobs'\npending.at = 'NULL'\nsent.at = 'NOW'\ncolumns = {{ {columns} }}\n"
+        )
+    };
+    let keyed = source("aggregate_id = 'account', sequence = 'n'");
+    let plain = source("sequence = 'n'");
+    let broker = routed("a", RABBITMQ);
+    let app = handler("app");
+
+    assert_eq!(mode(&[FILE, &keyed, &broker]), "exclusive");
+    assert_eq!(mode(&[FILE, &keyed, &app]), "ordered");
+    assert_eq!(mode(&[FILE, &keyed, &broker, &app]), "undecided");
+    assert_eq!(mode(&[FILE, &plain, &broker, &app]), "exclusive");
+    assert_eq!(mode(&[FILE, "relay.mode = 'competing'\n", &keyed, &app]), "exclusive");
+}
+
+#[test]
+fn a_fifo_topic_is_rejected_outside_ordered_mode() {
+    let errors = error_messages(&[SERVER, "relay.mode = 'competing'\n", &routed("a", FIFO)].concat());
+
+    assert!(errors[0].contains("\"fifo\" cannot preserve order outside ordered mode"), "{errors:?}");
+}
+
+#[test]
+fn a_reload_that_would_change_the_default_needs_a_restart() {
+    let pushes = format!(
+        "{SERVER}[destination.a]\n{RABBITMQ}\nqueue = [{{ name = 'q' }}]\n{}source = 'a'\nqueue = 'q'\n",
+        handler("app")
+    );
+    let with_route = format!("{pushes}[[route]]\nevent_type = '*'\ndestination = 'a'\n");
+
+    let difference = read(&pushes).unwrap().written.difference(&read(&with_route).unwrap().written);
+
+    assert_eq!(difference, Difference::NeedsRestart(vec!["relay.mode".into()]));
+}
