@@ -174,22 +174,31 @@ impl Load {
 
     /// Commits further events in one transaction, so that they appear as a backlog. Returns their numbers.
     pub async fn write_at_once(&self, events: u64, random: &mut Random) -> Range<u64> {
-        self.write_transaction(self.shared.pick_tenant(random), events, random).await
+        self.write_reserved(self.reserve(events), random).await
     }
 
     /// Like [`Self::write_at_once`], in the table of this tenant.
     pub async fn write_to_tenant(&self, tenant: Tenant, events: u64, random: &mut Random) -> Range<u64> {
-        self.write_transaction(Some(tenant), events, random).await
+        self.write_transaction(Some(tenant), self.reserve(events), random).await
+    }
+
+    /// Returns the numbers of further events, which the caller must pass to [`Self::write_reserved`].
+    pub fn reserve(&self, events: u64) -> Range<u64> {
+        self.shared.granted.fetch_add(events, Ordering::SeqCst);
+        self.shared.numbers(events)
+    }
+
+    /// Commits reserved events in one transaction. Returns their numbers.
+    pub async fn write_reserved(&self, numbers: Range<u64>, random: &mut Random) -> Range<u64> {
+        self.write_transaction(self.shared.pick_tenant(random), numbers, random).await
     }
 
     async fn write_transaction(
         &self,
         tenant: Option<Tenant>,
-        events: u64,
+        numbers: Range<u64>,
         random: &mut Random,
     ) -> Range<u64> {
-        self.shared.granted.fetch_add(events, Ordering::SeqCst);
-        let numbers = self.shared.numbers(events);
         self.shared.commit(Target { writer: WRITERS, tenant }, numbers.clone(), random).await;
         self.shared.committed().extend(numbers.clone());
         numbers

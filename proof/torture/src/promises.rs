@@ -1,4 +1,5 @@
-//! `--promises`: tests the README's promises on the config that `consign init --yes` writes, with its real timeouts.
+//! `--promises`: tests the README's promises on the config of `consign init --yes` or of a worker, with the default mode
+//! and the real timeouts.
 //!
 //! - [`table`]: the rows, each a path and a fault
 //! - [`deployment`]: sets up a row's path; [`destination`]: the differences between the brokers

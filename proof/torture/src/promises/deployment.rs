@@ -1,6 +1,7 @@
 //! The path of one row, set up as a user would: `init --yes`, `migrate`, `topology apply`, and two relays.
 //!
-//! No line that `init` wrote is changed. Environment variables give each relay its name and its addresses.
+//! Unless the row states a mode, the config has none, so that the row tests the default. No other line that `init` wrote
+//! is changed. Environment variables give each relay its name and its addresses.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -31,6 +32,8 @@ pub const SCHEDULED_ROWS: u64 = 5000;
 pub const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const STORE_URL: &str = "CONSIGN__STORE__URL";
 const INIT_CONFIG: &str = "consign.toml";
+/// The config of a worker without options, as `clients/node/src/worker/config.ts` writes it.
+const WORKER_CONFIG: &str = include_str!("worker.toml");
 /// The processes share one machine, so they cannot all use the port that `init` writes.
 const ANY_PORT: (&str, &str) = ("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0");
 
@@ -105,7 +108,7 @@ impl Deployment {
         let mut init = vec!["init", "--yes", "--database", url.as_str()];
         init.extend(destination.init_arguments(&endpoint_url));
         stage::run(programs[0], &init, &init_config).await?;
-        let written = std::fs::read_to_string(&init_config)?;
+        let written = choose_config(row, std::fs::read_to_string(&init_config)?, &url, &endpoint_url);
         let paths = Paths {
             program: run.program.clone(),
             relay_config: folder.path().join("relay.toml"),
@@ -180,6 +183,10 @@ impl Deployment {
         let slot = self.fleet.slots(Role::Relay).len();
         self.fleet.add_on(Role::Relay, self.links[slot].host.clone())?;
         self.wait_until_running(slot).await
+    }
+
+    pub fn has_sql_consumer(&self) -> bool {
+        self.has_consumer && !self.row.has(Extra::Push)
     }
 
     pub fn start_consumer(&mut self) -> Result<()> {
@@ -262,6 +269,18 @@ async fn create_limited_role(server: &Database, name: &str, url: &str) -> Result
         .await?;
     let (_, address) = url.split_once('@').context("the database's URL has no user")?;
     Ok(format!("postgres://{name}:{name}@{address}"))
+}
+
+/// Returns the row's config, given the one that `init` has written. A worker's config uses the signing key of `init`.
+fn choose_config(row: Row, written: String, database_url: &str, endpoint_url: &str) -> String {
+    if row.has(Extra::Worker) {
+        WORKER_CONFIG.replace("DATABASE_URL", database_url).replace("PUSH_URL", endpoint_url)
+    } else if row.states_mode() {
+        written
+    } else {
+        let is_about_order = |line: &str| line.starts_with("mode =") || line.starts_with("ordered =");
+        written.split_inclusive('\n').filter(|line| !is_about_order(line)).collect()
+    }
 }
 
 fn shape(row: Row) -> Shape {

@@ -9,7 +9,7 @@ use consign_testkit::kafka::ProduceFaults;
 use consign_testkit::proxy::Proxy;
 use consign_testkit::servers::{address, rewriting, with_address};
 
-use super::table::{Broker, Extra, Row, Table};
+use super::table::{Broker, Extra, Row};
 use crate::audit::{self, Received};
 use crate::load::{EVENT_TYPE, SECOND_EVENT_TYPE};
 use crate::servers::Servers;
@@ -84,11 +84,10 @@ impl Destination {
             Broker::Rocketmq => vec!["--name-server", self.url.as_str(), "--name", self.topic.as_str()],
             Broker::Direct => vec!["--push-to", endpoint],
         };
-        if self.row.has(Extra::Ordered) {
-            arguments.extend(["--ordered", "yes"]);
-        } else if self.row.broker == Broker::Direct && self.row.table == Table::Existing {
-            // By default, pushes keep the order of a poller's table.
-            arguments.extend(["--ordered", "no"]);
+        match (self.row.pushes_from_queue(), self.row.has(Extra::Ordered)) {
+            (true, true) => arguments.extend(["--ordered", "yes"]),
+            (false, false) if self.row.has(Extra::Push) => arguments.extend(["--ordered", "no"]),
+            _ => {}
         }
         arguments
     }

@@ -11,7 +11,7 @@ use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::audit::Received;
 use crate::http::{Request, read_request};
@@ -21,6 +21,9 @@ use crate::load::{SECOND_EVENT_TYPE, SECOND_ID_PREFIX, scattered_id};
 pub const JOB_PREFIX: &str = "job-";
 /// The size of the application's connection pool, which is the default of node-postgres.
 pub const POOL_SIZE: usize = 10;
+
+/// How long the handler of a slow event runs. It is well within the timeout of a push.
+pub const SLOW_EVENT: Duration = Duration::from_secs(2);
 
 const ACCEPTED: &str = "HTTP/1.1 204 No Content\r\n\r\n";
 const UNAVAILABLE: &str = "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n";
@@ -38,6 +41,11 @@ pub enum Behaviour {
     SlowJobs(Duration),
     /// The same, but every handler needs a connection of the application's pool.
     SlowJobsInPool(Duration),
+    /// Answers 503 for the event with the number `failing`. The `slow` events take effect only after [`SLOW_EVENT`].
+    Stragglers {
+        failing: Option<u64>,
+        slow: [u64; 2],
+    },
 }
 
 /// A request that the endpoint has received.
@@ -67,6 +75,7 @@ impl Call {
                 | Behaviour::SlowJobsInPool(_) => true,
                 Behaviour::Unavailable => false,
                 Behaviour::SecondTypeUnavailable => !is_second,
+                Behaviour::Stragglers { failing, .. } => is_second || failing != Some(number),
             },
             body,
         }
@@ -147,7 +156,7 @@ impl Endpoint {
         self.shared.pool.acquire().await.expect("the semaphore is never closed")
     }
 
-    /// Returns the calls so far, in the order of their arrival.
+    /// Returns the calls so far, in the order of their effects.
     pub fn calls(&self) -> Vec<Call> {
         self.shared.calls().clone()
     }
@@ -170,6 +179,11 @@ async fn serve(stream: TcpStream, shared: Arc<Shared>) -> Result<()> {
         let call = Call::new(request, at_arrival);
         let is_job = call.is_job();
         let answer = if call.is_accepted { ACCEPTED } else { UNAVAILABLE };
+        if let Behaviour::Stragglers { slow, .. } = at_arrival
+            && slow.map(scattered_id).contains(&call.event_id)
+        {
+            sleep(SLOW_EVENT).await;
+        }
         shared.calls().push(call);
 
         if let Behaviour::SlowJobs(duration) | Behaviour::SlowJobsInPool(duration) = at_arrival {

@@ -4,6 +4,7 @@ mod kafka;
 mod outage;
 mod overload;
 mod push;
+mod stragglers;
 
 use std::ops::Range;
 use std::time::Duration;
@@ -88,6 +89,7 @@ pub async fn inject(deployment: &mut Deployment) -> Result<()> {
         Fault::LongHandlers => overload::outlast_timeout(deployment).await,
         Fault::FullServer => overload::fill_server(deployment).await,
         Fault::DistantDatabase => overload::postpone_from_afar(deployment).await,
+        Fault::Stragglers => stragglers::hold_up_aggregate(deployment).await,
     };
     heal(deployment);
     injected?;

@@ -6,11 +6,12 @@ use serde::Serialize;
 use crate::database::Kind::{self, Mysql, Postgres};
 use crate::servers::{KAFKA, KAFKA_CLUSTER, RABBITMQ, ROCKETMQ_MASTERS};
 use Broker::{Direct, Kafka, Rabbitmq, Rocketmq};
-use Extra::{EarlierLeader, EarlierStandby, Large, Ordered, Push, Scheduled, SecondTopic, Webhook};
+use Extra::{EarlierLeader, EarlierStandby, Large, Ordered, Push, Scheduled, SecondTopic, Webhook, Worker};
 use Fault::{
     BrokerCutOff, DatabaseCutOff, DatabaseSilences, Deployment, DistantDatabase, EndpointOutage, Frozen,
     FullServer, HandlerOutage, Killed, LongHandlers, LongMissingTopic, LongSilences, LostConnections,
-    MediumSilences, MissingTopic, RefusingMaster, RollingRestart, ShortSilences, SilentNode, TooFewReplicas,
+    MediumSilences, MissingTopic, RefusingMaster, RollingRestart, ShortSilences, SilentNode, Stragglers,
+    TooFewReplicas,
 };
 use Table::{Existing, New};
 
@@ -32,7 +33,7 @@ const ROWS: &[Row] = &[
     row(MediumSilences, Kafka, Postgres, New, &[]).gating(),
     row(MediumSilences, Rabbitmq, Mysql, Existing, &[]),
     row(MediumSilences, Rocketmq, Postgres, Existing, &[Large, Scheduled, Webhook]),
-    row(LongHandlers, Direct, Postgres, New, &[Push]).gating(),
+    row(LongHandlers, Direct, Postgres, New, &[Push, Ordered]).gating(),
     row(EndpointOutage, Direct, Postgres, New, &[Push, Scheduled]),
     row(EndpointOutage, Direct, Mysql, Existing, &[Push]),
     row(EndpointOutage, Rabbitmq, Mysql, New, &[Push, Ordered]),
@@ -75,6 +76,11 @@ const ROWS: &[Row] = &[
     row(RollingRestart, Kafka, Postgres, Existing, &[Scheduled]),
     row(RollingRestart, Rabbitmq, Postgres, New, &[Large, Scheduled, Webhook]),
     row(RollingRestart, Rocketmq, Mysql, New, &[Large, Webhook]),
+    row(Stragglers, Direct, Postgres, New, &[Push, Ordered, Worker]).gating(),
+    row(Stragglers, Direct, Mysql, New, &[Push, Ordered]),
+    row(Stragglers, Rabbitmq, Postgres, New, &[Push, Ordered]),
+    row(Stragglers, Rabbitmq, Mysql, New, &[]).gating(),
+    row(Stragglers, Kafka, Postgres, Existing, &[]),
     row(Killed, Kafka, Mysql, New, &[EarlierLeader]),
     row(Killed, Rabbitmq, Postgres, Existing, &[EarlierStandby]),
     row(RollingRestart, Rocketmq, Postgres, Existing, &[EarlierLeader]),
@@ -136,6 +142,8 @@ pub enum Fault {
     FullServer,
     /// A backlog of slow jobs of six types, while a round trip to the database takes 40 ms.
     DistantDatabase,
+    /// Among the events of one aggregate, one fails at first, one is slow, and one is scheduled for tomorrow.
+    Stragglers,
 }
 
 impl Fault {
@@ -174,8 +182,10 @@ pub enum Table {
 pub enum Extra {
     /// A consumer with `push_to` gets two event types, from the broker's queue if there is a broker.
     Push,
-    /// That consumer has `ordered = true`.
+    /// The pushes keep the order: by default without a broker, and otherwise with `ordered = true`.
     Ordered,
+    /// The config is the one that a client package writes for its worker.
+    Worker,
     /// Half of the payloads are so large that a relay reads them with a separate statement.
     Large,
     /// The table begins with rows that are due tomorrow.
@@ -217,6 +227,12 @@ impl Row {
         self.fault == LongMissingTopic && self.has(SecondTopic)
     }
 
+    /// Returns whether the config must choose the mode. Pushes need that to give up the order, or beside a broker, and an
+    /// earlier release has other defaults.
+    pub fn states_mode(&self) -> bool {
+        self.pushes_from_queue() || self.has(Push) && !self.has(Ordered) || self.earlier_relay().is_some()
+    }
+
     pub fn promises_order(&self) -> bool {
         if self.has(Push) { self.has(Ordered) } else { !self.opens_route_circuit() }
     }
@@ -248,8 +264,9 @@ impl Row {
 
     /// Returns a name that `--only` accepts.
     pub fn name(&self) -> String {
-        let extras =
-            [Push, Ordered, EarlierLeader, EarlierStandby].into_iter().filter(|&extra| self.has(extra));
+        let extras = [Push, Ordered, Worker, EarlierLeader, EarlierStandby]
+            .into_iter()
+            .filter(|&extra| self.has(extra));
         let words: Vec<_> = self.main_words().into_iter().chain(extras.map(word)).collect();
         words.join("/")
     }

@@ -23,7 +23,13 @@ const HEALTHY_MEDIAN_MAX: Duration = Duration::from_secs(2);
 const ALL_EVENTS: &str = "
 CREATE VIEW all_events AS
 SELECT event_id, aggregate_id, payload, CASE WHEN sent_at IS NULL THEN 'NEW' ELSE 'SENT' END AS status FROM outbox";
-const UNAPPLIED: &str = "SELECT COUNT(*) FROM ledger LEFT JOIN effect USING (number) WHERE effect.id IS NULL";
+const EFFECTS_OUT_OF_ORDER: &str = "
+SELECT COUNT(*) FROM (
+    SELECT effect.id AS own, LAG(effect.id) OVER (PARTITION BY aggregate_id ORDER BY number) AS previous
+    FROM effect JOIN ledger USING (number) JOIN outbox_event USING (event_id)
+) AS steps WHERE own < previous";
+pub const UNAPPLIED: &str =
+    "SELECT COUNT(*) FROM ledger LEFT JOIN effect USING (number) WHERE effect.id IS NULL";
 
 #[derive(Debug, Default, Serialize)]
 pub struct Verdict {
@@ -59,7 +65,7 @@ impl Verdict {
         let due = format!("SELECT COUNT(*) FROM {table} WHERE event_id NOT LIKE 'scheduled-%'");
         let waiting = format!("{due} AND sent_at IS NULL");
         self.record(deployment.wait_for_count(&waiting, |count| count == 0, "events were not sent").await);
-        if has_sql_consumer(deployment) {
+        if deployment.has_sql_consumer() {
             self.record(
                 deployment.wait_for_count(UNAPPLIED, |count| count == 0, "events were not applied").await,
             );
@@ -136,13 +142,18 @@ impl Verdict {
         audit::store(database, &copies, acknowledged).await?;
 
         let mode = row.table.mode();
-        let mut findings = if has_sql_consumer(deployment) {
+        let mut findings = if deployment.has_sql_consumer() {
             audit::query_findings(database, mode).await?
         } else {
             audit::query_message_findings(database, mode).await?
         };
         findings.out_of_order = audit::count_out_of_order(database, mode).await?;
         self.judge(EVENT_TYPE, findings, row.promises_order());
+
+        if deployment.has_sql_consumer() && row.promises_order() {
+            let overtaking = database.number(&mode.query(EFFECTS_OUT_OF_ORDER)).await?;
+            self.forbid(overtaking, "events were applied before their predecessor");
+        }
         Ok(())
     }
 
@@ -180,10 +191,6 @@ impl Verdict {
             ));
         }
     }
-}
-
-fn has_sql_consumer(deployment: &Deployment) -> bool {
-    deployment.has_consumer && !deployment.row.has(Extra::Push)
 }
 
 /// Waits until the endpoint has applied every committed event that is routed to it.

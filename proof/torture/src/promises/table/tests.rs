@@ -22,7 +22,7 @@ fn missing_pairs(rows: &[Row], factors: fn(&Row) -> Vec<String>) -> Vec<String> 
 #[test]
 fn the_rows_without_pushes_cover_every_possible_pair_of_factors() {
     let mut rows = select(&[], false, false).unwrap();
-    rows.retain(|row| !row.has(Push));
+    rows.retain(|row| !row.has(Push) && row.fault != Stragglers);
     let factors = |row: &Row| {
         let flags = [
             ("large", row.has(Large)),
@@ -50,7 +50,7 @@ fn the_rows_without_pushes_cover_every_possible_pair_of_factors() {
 #[test]
 fn the_outages_of_pushes_cover_every_pair_of_fault_source_database_and_order() {
     let mut rows = select(&["push".into()], false, false).unwrap();
-    rows.retain(|row| !matches!(row.fault, LongHandlers | FullServer | DistantDatabase));
+    rows.retain(|row| !matches!(row.fault, LongHandlers | FullServer | DistantDatabase | Stragglers));
     let factors = |row: &Row| {
         let source = if row.broker == Direct { word(row.table) } else { "queue".into() };
         vec![word(row.fault), source, word(row.database), format!("ordered={}", row.has(Ordered))]
