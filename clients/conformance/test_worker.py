@@ -37,6 +37,7 @@ everywhere = pytest.mark.everywhere
 PATIENT = 600
 BROKER_RELAY = """
 store = {{ url = "${{DATABASE_URL}}"{schema} }}
+relay.mode = "competing"
 destination.main = {{ type = "embedded", path = "queues.db", queue = [{{ name = "q", bindings = ["#"] }}] }}
 route = [{{ event_type = "*", destination = "main" }}]
 """
