@@ -1,7 +1,6 @@
 //! The path of one row, set up as a user would: `init --yes`, `migrate`, `topology apply`, and two relays.
 //!
-//! Unless the row states a mode, the config has none, so that the row tests the default. No other line that `init` wrote
-//! is changed. Environment variables give each relay its name and its addresses.
+//! No line that `init` wrote is changed. Environment variables give each relay its name and its addresses.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -108,7 +107,16 @@ impl Deployment {
         let mut init = vec!["init", "--yes", "--database", url.as_str()];
         init.extend(destination.init_arguments(&endpoint_url));
         stage::run(programs[0], &init, &init_config).await?;
-        let written = choose_config(row, std::fs::read_to_string(&init_config)?, &url, &endpoint_url);
+        let written = if row.has(Extra::Worker) {
+            // The signing key is the one that `init` has written.
+            WORKER_CONFIG.replace("DATABASE_URL", &url).replace("PUSH_URL", &endpoint_url)
+        } else {
+            std::fs::read_to_string(&init_config)?
+        };
+        ensure!(
+            row.states_mode() || !written.contains("\nmode ="),
+            "the config has a mode, so the row would not test the default"
+        );
         let paths = Paths {
             program: run.program.clone(),
             relay_config: folder.path().join("relay.toml"),
@@ -269,18 +277,6 @@ async fn create_limited_role(server: &Database, name: &str, url: &str) -> Result
         .await?;
     let (_, address) = url.split_once('@').context("the database's URL has no user")?;
     Ok(format!("postgres://{name}:{name}@{address}"))
-}
-
-/// Returns the row's config, given the one that `init` has written. A worker's config uses the signing key of `init`.
-fn choose_config(row: Row, written: String, database_url: &str, endpoint_url: &str) -> String {
-    if row.has(Extra::Worker) {
-        WORKER_CONFIG.replace("DATABASE_URL", database_url).replace("PUSH_URL", endpoint_url)
-    } else if row.states_mode() {
-        written
-    } else {
-        let is_about_order = |line: &str| line.starts_with("mode =") || line.starts_with("ordered =");
-        written.split_inclusive('\n').filter(|line| !is_about_order(line)).collect()
-    }
 }
 
 fn shape(row: Row) -> Shape {
