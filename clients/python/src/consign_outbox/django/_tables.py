@@ -113,7 +113,9 @@ def create_order_indexes(connection: BaseDatabaseWrapper) -> None:
         return
     schema = _choose_schema(connection)
     # An adopted outbox may have other columns. `consign migrate` knows which index suits it.
-    columns = {name for (name,) in _query(connection, _LIST_COLUMNS, schema or connection.settings_dict["NAME"])}
+    columns = {
+        name for (name,) in _query(connection, _LIST_COLUMNS, schema or connection.settings_dict["NAME"])
+    }
     if not columns >= _INDEXED_COLUMNS:
         return
 
