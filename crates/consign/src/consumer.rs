@@ -8,7 +8,8 @@
 //!
 //! | While | The loop takes |
 //! |---|---|
-//! | the lanes are full, or the database stays unavailable | nothing |
+//! | the database stays unavailable | nothing |
+//! | the lanes are full | only parked deliveries, a batch or two at a time |
 //! | the circuit breaker has slowed the fetching | one delivery at a time, as a *probe* |
 //! | so many retries fail that they are *paced* | all new deliveries, but only a few parked ones at a time |
 //!
@@ -315,14 +316,16 @@ where
         let mut unstarted = Vec::new();
 
         while !source_ended || !self.tasks.is_empty() || !self.lanes.idle() {
-            let has_room = !self.lanes.full() && !*self.intake_suspended.borrow_and_update();
+            let is_open = !*self.intake_suspended.borrow_and_update();
+            let has_room = is_open && !self.lanes.full();
             let linger_until = self.linger_until();
             // While its circuit breaker is open, a consumer may take only an occasional delivery, as a probe, and
             // only while no other is in progress.
             let probe_at = self.worker.next_probe_at().filter(|_| !stopping);
             let probe_at = probe_at.map(|moment| self.worker.surroundings.clock.instant(moment));
             let idle = self.tasks.is_empty() && self.lanes.idle();
-            let may_fetch = has_room && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
+            let may_lease = is_open && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
+            let may_fetch = may_lease && has_room;
             let retry_at = self.worker.next_retry_at();
             let lease_limit = if probe_at.is_some() { 1 } else { self.retries_to_lease(retry_at.is_some()) };
 
@@ -345,8 +348,11 @@ where
                     None => source_ended = true,
                 },
                 // Take leased deliveries even between probes, to park them again for other processes.
-                (delivery, until) = parked.next(lease_limit, retry_at), if !stopping && (may_fetch && lease_limit > 0 || has_room && parked.has_leased()) => {
+                (delivery, until) = parked.next(lease_limit, retry_at), if !stopping && (may_lease && lease_limit > 0 || is_open && parked.has_leased()) => {
                     self.accept_parked(delivery, until);
+                    while let Some((delivery, until)) = parked.take_leased() {
+                        self.accept_parked(delivery, until);
+                    }
                 }
                 // These three branches only wake the loop, so that it evaluates its conditions again.
                 () = sleep_until(probe_at.unwrap_or_else(Instant::now)), if idle && !may_fetch && probe_at.is_some() => {}

@@ -6,6 +6,7 @@
 //! parked ─┘                              ├ applied, duplicate or stale ─► ack
 //!                                        ├ conflict ─► record it, then follow the conflict policy
 //!                                        ├ failed, or too early ─► park and ack (or return to the broker)
+//!                                        ├ behind a parked message of its aggregate ─► park and ack
 //!                                        ├ failed too often ─► dead-letter, then ack
 //!                                        ├ many messages fail ─► park, and open the circuit breaker
 //!                                        ├ older than a marker purge ─► dead-letter table, then ack
@@ -34,11 +35,13 @@ mod dead_letter;
 mod failure;
 #[cfg(feature = "mutants")]
 mod mutants;
+mod order;
 pub mod pacing;
 mod parked;
 mod queues;
 mod worker;
 
+pub use order::aggregate_of;
 pub use parked::{AnyReceipt, ParkedReceipt, Wait};
 pub use queues::{Batch, Bounds, Course, WorkerQueues};
 pub use worker::{Report, Worker};

@@ -101,6 +101,8 @@ pub(crate) enum FailureOrigin {
     Statement,
     /// The handler failed with an error that is not from the database, such as a timeout or a panic.
     Application,
+    /// A guard has refused the operation, which may be waiting for a later message.
+    Guard,
     /// The event is older than the [cut-off](cutoff) of a purge.
     BeforeCutoff,
     /// The database was unavailable before the transaction began, for example because it admits no further connection.
@@ -338,7 +340,8 @@ impl<R: Receipt> Failed<R> {
 
     /// Returns whether the database or the handler rejected the message's values, as a constraint does.
     pub(crate) fn is_data_error(&self) -> bool {
-        matches!(self.error, ProcessError::Handler(_)) && self.cause == FailureOrigin::AsReported
+        matches!(self.error, ProcessError::Handler(_))
+            && matches!(self.cause, FailureOrigin::AsReported | FailureOrigin::Guard)
     }
 
     pub(crate) fn retries_locally(&self) -> bool {
@@ -422,7 +425,7 @@ impl<S: InboxStore> Inbox<S> {
     ) -> Result<Committed<R>, Failed<R>> {
         let Delivery { message, receipt } = delivery;
         let work = [Work { operation, message: &message, handler }];
-        let result = batch::run(&self.store, &work, false).await.remove(0);
+        let result = batch::run(&self.store, &work, &[], false).await.remove(0);
         conclude(result, message, receipt)
     }
 
@@ -436,8 +439,19 @@ impl<S: InboxStore> Inbox<S> {
         units: Vec<Unit<R, H>>,
         look_first: bool,
     ) -> Vec<Concluded<R, H>> {
+        self.process_in_order(units, &[], look_first).await
+    }
+
+    /// Like [`Inbox::process_all`], where `aggregates` has the aggregate of each unit. After a unit has failed, the
+    /// later ones of its aggregate are not attempted, and get the same error. A guard's refusal stops no other unit.
+    pub(crate) async fn process_in_order<R: Receipt, H: Handler<S::Transaction>>(
+        &self,
+        units: Vec<Unit<R, H>>,
+        aggregates: &[Option<String>],
+        look_first: bool,
+    ) -> Vec<Concluded<R, H>> {
         let work: Vec<Work<'_, H>> = units.iter().map(Unit::work).collect();
-        let results = batch::run(&self.store, &work, look_first).await;
+        let results = batch::run(&self.store, &work, aggregates, look_first).await;
         let mut concluded = Vec::with_capacity(units.len());
         for (unit, result) in units.into_iter().zip(results) {
             let Unit { delivery, operation, handler } = unit;

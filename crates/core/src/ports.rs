@@ -415,6 +415,23 @@ pub enum ParkReason {
     Requeued,
     /// The delivery failed, but the cause may be systemic.
     Held,
+    /// The delivery has not failed, and waits for an earlier parked delivery of its aggregate.
+    Behind,
+}
+
+/// How long after it was first parked a failed delivery holds back its aggregate. The wait must end, because the
+/// delivery may depend on a later one.
+pub const HOLD_BACK_MAX: Duration = Duration::from_mins(15);
+
+/// A parked delivery that holds back the later deliveries of its aggregate; see [`Parking::holders`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Holder {
+    /// The value of [`ParkDelivery::aggregate`].
+    pub aggregate: String,
+    /// The row's id. Ids rise in the order in which deliveries were first parked.
+    pub id: i64,
+    /// Whether the row has a lease token. If not, it also stands for its aggregate's later rows without one.
+    pub is_leased: bool,
 }
 
 /// A delivery to park, so that it waits in the database and does not block its queue.
@@ -434,6 +451,8 @@ pub struct ParkDelivery<'a> {
     pub attempts: u32,
     /// The delivery's aggregate and version, if it has a sequential guard.
     pub step: Option<(&'a str, i64)>,
+    /// The aggregate whose later deliveries wait for this one. Never set together with `step`.
+    pub aggregate: Option<&'a str>,
     /// Maximum delay until the retry. A gap is retried as soon as the previous version is applied.
     pub delay: Duration,
 }
@@ -461,14 +480,25 @@ pub trait Parking: Send + Sync {
     /// attempts and delay, and ends any lease on it.
     fn park(&self, parked: &ParkDelivery<'_>) -> impl Future<Output = Result<(), StoreError>> + Send;
 
-    /// Leases up to `limit` deliveries whose delay has elapsed or whose version is next, oldest first. Skips
-    /// rows that are locked or leased.
+    /// Leases up to `limit` deliveries whose delay has elapsed or whose version is next, oldest first. Also leases
+    /// those that are parked as [`ParkReason::Behind`], in the order of their ids, unless an earlier
+    /// [holder](Self::holders) of their aggregate has failed or is leased. Skips rows that are locked or leased.
     fn due(
         &self,
         consumer: &str,
         limit: u32,
         lease: Duration,
     ) -> impl Future<Output = Result<Vec<ParkedDelivery>, StoreError>> + Send;
+
+    /// Returns the parked deliveries that hold back these aggregates: each leased one, and the first of the others.
+    ///
+    /// A delivery that waits [behind](ParkReason::Behind) another holds back its aggregate. A failed one does so for
+    /// [`HOLD_BACK_MAX`], and afterwards only while its retry is due, so that the order outlasts a long stop.
+    fn holders(
+        &self,
+        consumer: &str,
+        aggregates: &[&str],
+    ) -> impl Future<Output = Result<Vec<Holder>, StoreError>> + Send;
 
     /// Deletes a processed delivery. Returns `false` if the lease was lost to another process.
     fn unpark(&self, id: i64, lease_token: &str) -> impl Future<Output = Result<bool, StoreError>> + Send;

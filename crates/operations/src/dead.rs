@@ -2,7 +2,7 @@
 //! outbox event, or a message that a consumer could not process.
 //!
 //! - `letter` has one type for both kinds, `listing` filters them, and `times` prints their times.
-//! - `decision` requeues and discards them.
+//! - `decision` requeues and discards them, and `later_events` says whether a requeued message comes too late.
 //! - `elsewhere` describes the dead letters that are at a broker, and so in no list.
 
 use consign_config::Config;
@@ -14,6 +14,7 @@ use crate::horizon;
 
 pub mod decision;
 mod elsewhere;
+mod later_events;
 pub mod letter;
 pub mod listing;
 pub mod times;

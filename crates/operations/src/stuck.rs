@@ -40,6 +40,8 @@ pub enum Cause {
     Failed,
     /// The message failed while no other message succeeded, so its attempts do not count yet.
     Held,
+    /// The message has not failed, and waits for an earlier message of its aggregate.
+    Behind,
     /// The message's event is older than a marker purge, so an operator must decide whether it is applied.
     OlderThanPurge,
     /// The event is due, and no relay claims it.
@@ -59,6 +61,7 @@ impl Cause {
             Self::NoRoute => "no_route",
             Self::Failed => "failed",
             Self::Held => "held",
+            Self::Behind => "behind",
             Self::OlderThanPurge => "older_than_purge",
             Self::Unclaimed => "unclaimed",
             Self::Queued => "queued",
@@ -185,6 +188,7 @@ pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
     let parked = messages.into_iter().filter_map(|message| match message.reason {
         ParkReason::Retry => Some(member(message, Cause::Failed)),
         ParkReason::Held => Some(member(message, Cause::Held)),
+        ParkReason::Behind => Some(member(message, Cause::Behind)),
         ParkReason::Gap => Some(member(message, Cause::Queued)),
         ParkReason::Requeued => (message.age >= GRACE).then(|| Group {
             error: "requeued, and no consumer has taken it yet".into(),

@@ -16,7 +16,7 @@ fn two_consumers_config(deployment: &Deployment, store: &str, comparison: &str, 
     let broker = Broker::RabbitMq.url();
     let queue = |queue: &str, binding: &str| {
         format!(
-            "[[destination.main.queue]]\nname = \"{name}-{queue}\"\ntype = \"quorum\"\ndead_letter_exchange = \"{name}\"\ndead_letter_key = \"dead\"\nbindings = [\"{binding}\"]\n\n"
+            "[[destination.main.queue]]\nname = \"{name}-{queue}\"\ntype = \"quorum\"\nsingle_active_consumer = false\ndead_letter_exchange = \"{name}\"\ndead_letter_key = \"dead\"\nbindings = [\"{binding}\"]\n\n"
         )
     };
     let consumer = |consumer: &str, queue: &str, key: &str, comparison: &str, sql: &str| {
@@ -349,7 +349,7 @@ async fn each_consumer_has_its_own_markers_and_outcomes() {
     // with another amount is a conflict for `points-award` and a duplicate for `sms`.
     deployment.insert_event("e-1", "OrderPaid", &paid(1, 7, 100)).await;
     everything.until_deliveries("applied", 2).await;
-    deployment.insert_event("e-2", "OrderPaid", &paid(2, 77, 100)).await;
+    deployment.insert_event_of(2, "e-2", "OrderPaid", &paid(2, 77, 100)).await;
     deployment.insert_event("e-3", "OrderPaid", &paid(1, 7, 5)).await;
     everything.until_deliveries("applied", 3).await;
     everything.until_deliveries("conflict", 1).await;

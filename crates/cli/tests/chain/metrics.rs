@@ -29,7 +29,7 @@ async fn metrics_count_sent_applied_and_dead_lettered_events() {
         deployment.prepare(deployment.config_builder().raw(LISTEN).set("consumer.0.attempts_max", "1"));
     // This user has no account, so the order fails and is dead-lettered after other orders are applied.
     let lost = r#"{"orderId":5000,"userId":1,"amount":10}"#;
-    deployment.insert_event("orphan", "OrderPaid", lost).await;
+    deployment.insert_event_of(5000, "orphan", "OrderPaid", lost).await;
     // This event is scheduled for next year.
     deployment.insert_event("later", "OrderPaid", lost).await;
     deployment

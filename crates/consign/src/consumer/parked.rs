@@ -91,6 +91,11 @@ impl<S: Parking + 'static> ParkedSource<S> {
         !self.leased.is_empty()
     }
 
+    /// Returns the next delivery that is already leased, and its lease expiry.
+    pub(super) fn take_leased(&mut self) -> Option<(ParkedDelivery, Monotonic)> {
+        self.leased.pop_front()
+    }
+
     /// Returns the leased deliveries that the consumer never took, so that they can be released.
     pub(super) async fn into_unprocessed(mut self) -> VecDeque<(ParkedDelivery, Monotonic)> {
         if let Some((poll, until)) = self.query.take()
@@ -109,7 +114,7 @@ impl<S: Parking + 'static> ParkedSource<S> {
         retry_at: Option<Monotonic>,
     ) -> (ParkedDelivery, Monotonic) {
         loop {
-            if let Some(parked) = self.leased.pop_front() {
+            if let Some(parked) = self.take_leased() {
                 return parked;
             }
 

@@ -259,6 +259,7 @@ fn log_parked(consumer: &str, key: &str, reason: ParkReason, detail: &str, attem
                 "message arrived out of order; parked until the previous version is applied"
             );
         }
+        ParkReason::Behind => tracing::debug!(consumer, key, detail, "message is parked to keep the order"),
         ParkReason::Retry | ParkReason::Requeued => tracing::warn!(
             consumer,
             key,

@@ -261,6 +261,7 @@ where
                     detail: &detail,
                     attempts: 0,
                     step: None,
+                    aggregate: None,
                     delay: patience,
                 };
 

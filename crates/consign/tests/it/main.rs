@@ -15,6 +15,7 @@
 
 mod broker_retries;
 mod consumer;
+mod consumer_order;
 mod custom_broker;
 mod database_errors;
 mod documentation;

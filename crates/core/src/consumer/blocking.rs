@@ -57,6 +57,7 @@ where
             detail: &detail,
             attempts,
             step: None,
+            aggregate: None,
             delay: COPY_DUE_AFTER,
         };
         let reported = match store.park(&copy).await {

@@ -14,9 +14,11 @@
 //! FIFO group. A [`BatchRound`] is one attempt at a batch. It shows which successes came before a failure, and which
 //! after.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::attribution::{BatchRound, CircuitReport, DeliveryAdmission, DeliveryIdentity, Probing, type_of};
+use super::order::{awaited_aggregate, held_aggregate};
 use super::worker::{Report, RetryPlan, Worker};
 use super::{AnyReceipt, News, WorkerContext, attempts};
 use crate::delivery::{Message, Receipt};
@@ -27,6 +29,7 @@ use crate::inbox::{Committed, Failed, FailureOrigin, ProcessError, Processed, Un
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkDelivery, ParkReason, Parking, StoreError};
 use crate::safeguard::Safeguard;
+use crate::time::Monotonic;
 
 /// Retry delay while a failure's cause is unknown. It is short because the retry may detect a recovery.
 pub(super) const HELD_FOR: Duration = Duration::from_secs(3);
@@ -49,10 +52,18 @@ where
         }
 
         let mut admitted = Vec::with_capacity(units.len());
+        let mut admitted_aggregates = BTreeSet::new();
         let now = self.surroundings.now();
         for unit in units {
-            let admission = self.attribution().admit_delivery(type_of(&unit.delivery.message), now);
+            let aggregate = awaited_aggregate(&unit);
+            let admission = if aggregate.as_ref().is_some_and(|it| admitted_aggregates.contains(it)) {
+                // Parking this delivery would put it ahead of the admitted one.
+                DeliveryAdmission::Tried
+            } else {
+                self.attribution().admit_delivery(type_of(&unit.delivery.message), now)
+            };
             let DeliveryAdmission::Waits(delay, reason) = admission else {
+                admitted_aggregates.extend(aggregate);
                 admitted.push(unit);
                 continue;
             };
@@ -68,6 +79,7 @@ where
             let plan = RetryPlan { reason: ParkReason::Held, attempts, delay, in_memory: true };
             if let Err((failed, _)) = self.park(failed, Some(&operation), plan, report).await {
                 // Parking failed, so the delivery is attempted after all.
+                admitted_aggregates.extend(aggregate);
                 admitted.push(Unit { delivery: failed.again(), operation, handler });
             }
         }
@@ -273,7 +285,11 @@ where
                 self.hand_back(failed, plan.delay, report).await;
                 return None;
             }
-            ParkReason::Held | ParkReason::Retry | ParkReason::Gap | ParkReason::Requeued => {}
+            ParkReason::Held
+            | ParkReason::Retry
+            | ParkReason::Gap
+            | ParkReason::Requeued
+            | ParkReason::Behind => {}
         }
 
         let detail = failed.error.to_string();
@@ -316,6 +332,7 @@ where
         let detail = failed.error.to_string();
         let message = Message::default();
         let key = operation.map(|operation| operation.key.as_str());
+        let aggregate = operation.and_then(|operation| held_aggregate(&failed, operation));
         let delivery = ParkDelivery {
             consumer: &self.name,
             business_key: key,
@@ -325,12 +342,14 @@ where
             detail: &detail,
             attempts: plan.attempts,
             step: operation.and_then(sequential_version),
+            aggregate: aggregate.as_deref(),
             delay: plan.delay,
         };
 
         let counted_as = key.map(|key| attempts::key_of(&failed.message, key));
         let was_parked = failed.refusals().is_some();
         let acknowledged = failed.park(self.inbox.store(), delivery).await?;
+        *self.table_missing_until() = Monotonic::default();
         if !was_parked {
             self.attribution().record_newly_parked();
         }
@@ -341,8 +360,8 @@ where
         report.totals.parked += 1;
         // Parking a delivery again ends its lease, so its receipt has nothing left to acknowledge.
         report.totals.receipts_lost += u64::from(acknowledged.is_err() && !was_parked);
-        // The regular poll finds a delivery that is held for longer, and there may be thousands.
-        if plan.reason != ParkReason::Held || plan.delay <= HELD_FOR {
+        // The regular poll finds a delivery that waits for longer, and there may be thousands.
+        if !matches!(plan.reason, ParkReason::Held | ParkReason::Behind) || plan.delay <= HELD_FOR {
             self.surroundings.wake_parked();
         }
         Ok(())

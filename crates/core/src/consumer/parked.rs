@@ -16,6 +16,7 @@ pub struct ParkedReceipt<S> {
     store: Arc<S>,
     id: i64,
     lease_token: String,
+    reason: ParkReason,
     /// When the lease expires.
     until: Monotonic,
     /// Number of earlier failed attempts.
@@ -54,8 +55,13 @@ impl<R, S: Parking> AnyReceipt<R, S> {
     pub fn from_parked(store: Arc<S>, parked: ParkedDelivery, until: Monotonic) -> (Delivery<Self>, Wait) {
         let ParkedDelivery { id, lease_token, reason, overdue, message } = parked;
         let refusals = message.delivery_count.saturating_sub(1);
-        let receipt = Self::Parked(ParkedReceipt { store, id, lease_token, until, refusals });
+        let receipt = Self::Parked(ParkedReceipt { store, id, lease_token, reason, until, refusals });
         (Delivery { message, receipt }, Wait { reason, overdue })
+    }
+
+    /// Returns the id of a parked delivery's row, and why it was parked.
+    pub(super) const fn parked_row(&self) -> Option<(i64, ParkReason)> {
+        if let Self::Parked(parked) = self { Some((parked.id, parked.reason)) } else { None }
     }
 
     /// Returns true if the lease has expired, so that another consumer may take the delivery.

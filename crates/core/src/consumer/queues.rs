@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crate::consumer::Wait;
+use crate::consumer::order::AGGREGATE_ID;
 use crate::delivery::Message;
 use crate::inbox::Unit;
 use crate::operation::Operation;
@@ -32,6 +33,7 @@ pub struct Bounds {
 }
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states")]
 struct WaitingUnit<R, H> {
     unit: Unit<R, H>,
     /// The delivery failed before, so it runs alone and cannot roll back another batch.
@@ -40,6 +42,9 @@ struct WaitingUnit<R, H> {
     overdue: bool,
     /// The broker may have delivered the message before, so its marker may exist.
     redelivered: bool,
+    /// The delivery has waited behind another one of its aggregate. Such deliveries go first and in full batches,
+    /// because a busy aggregate's new messages are parked until none is left.
+    catches_up: bool,
 }
 
 /// Deliveries to process in one transaction, or in several if some of them fail.
@@ -96,7 +101,8 @@ impl<R, H> WorkerQueues<R, H> {
     }
 
     /// Appends a delivery to its queue. If the delivery was parked, `wait` says why: its own failure (`Retry`), a
-    /// failure that may be systemic (`Held`), a missing earlier version (`Gap`), or an operator's requeue.
+    /// failure that may be systemic (`Held`), a missing earlier version (`Gap`), an earlier delivery of its
+    /// aggregate (`Behind`), or an operator's requeue.
     pub fn accept(&mut self, unit: Unit<R, H>, wait: Option<Wait>) {
         let message = &unit.delivery.message;
         let affinity = affinity(&unit.operation, message).to_owned();
@@ -105,10 +111,11 @@ impl<R, H> WorkerQueues<R, H> {
         let suspect = overdue
             || wait.is_some_and(|wait| match wait.reason {
                 ParkReason::Retry => true,
-                ParkReason::Held => message.delivery_count > 1,
+                ParkReason::Held | ParkReason::Behind => message.delivery_count > 1,
                 ParkReason::Gap | ParkReason::Requeued => false,
             });
-        self.push(&affinity, WaitingUnit { unit, suspect, overdue, redelivered });
+        let catches_up = wait.is_some_and(|wait| wait.reason == ParkReason::Behind);
+        self.push(&affinity, WaitingUnit { unit, suspect, overdue, redelivered, catches_up });
     }
 
     fn push(&mut self, affinity: &str, waiting: WaitingUnit<R, H>) {
@@ -116,7 +123,9 @@ impl<R, H> WorkerQueues<R, H> {
         affinity.hash(&mut hasher);
         let count = self.queues.len() as u64;
         let queue = usize::try_from(hasher.finish() % count).expect("the remainder is below the queue count");
-        self.queues[queue].waiting.push_back(waiting);
+        let queue = &mut self.queues[queue].waiting;
+        let place = if waiting.catches_up { queue.partition_point(|it| it.catches_up) } else { queue.len() };
+        queue.insert(place, waiting);
     }
 
     /// Returns true if all queues are empty and no batch is running.
@@ -151,7 +160,8 @@ impl<R, H> WorkerQueues<R, H> {
         let mut overdue = false;
         while let Some(next) = queue.waiting.front() {
             let size = next.unit.delivery.message.body.len();
-            let fits = units.len() < queue.target && bytes + size <= bytes_max && !next.suspect;
+            let rows_max = if next.catches_up { self.bounds.rows } else { queue.target };
+            let fits = units.len() < rows_max && bytes + size <= bytes_max && !next.suspect;
             if !units.is_empty() && !fits {
                 break;
             }
@@ -198,7 +208,6 @@ impl<R, H> WorkerQueues<R, H> {
 /// Returns the key that selects a delivery's queue: the guard's aggregate, the event's aggregate, the record's
 /// key, or else the business key, so that duplicates never wait for each other's marker lock.
 fn affinity<'a>(operation: &'a Operation, message: &'a Message) -> &'a str {
-    const AGGREGATE_ID: &str = "consign-aggregate-id";
     if let Some(guard) = &operation.guard {
         return &guard.aggregate;
     }
@@ -225,7 +234,13 @@ mod tests {
 
     fn waiting(key: &str, bytes: usize) -> WaitingUnit<(), ()> {
         let message = Message { body: Bytes::from(vec![b'x'; bytes]), ..Message::default() };
-        WaitingUnit { unit: unit(key, message), suspect: false, overdue: false, redelivered: false }
+        WaitingUnit {
+            unit: unit(key, message),
+            suspect: false,
+            overdue: false,
+            redelivered: false,
+            catches_up: false,
+        }
     }
 
     fn one_queue(keys: &[&str]) -> WorkerQueues<(), ()> {
@@ -341,6 +356,17 @@ mod tests {
             assert_eq!(batch.look_first, look_first, "{redelivered} and {delivery_count}");
             assert_eq!(keys(&batch), ["a", "b"]);
         }
+    }
+
+    #[test]
+    fn deliveries_that_have_waited_for_the_order_go_first() {
+        let mut queues = one_queue(&["new"]);
+        for key in ["first", "second"] {
+            let wait = Wait { reason: ParkReason::Behind, overdue: false };
+            queues.accept(unit(key, Message::default()), Some(wait));
+        }
+
+        assert_eq!(keys(&queues.take(true).unwrap()), ["first", "second", "new"]);
     }
 
     #[test]

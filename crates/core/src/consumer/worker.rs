@@ -14,6 +14,7 @@ use super::attribution::{Attribution, BatchRound, CircuitReport};
 use super::blocking::may_have_copy;
 #[cfg(feature = "mutants")]
 use super::mutants;
+use super::order::{Unfinished, awaited_aggregate, held_aggregate};
 use super::pacing::RetryBudget;
 use super::{
     AnyReceipt, Batch, ConflictPolicy, ConsumerSettings, ConsumerTotals, Course, DeadLetters, News,
@@ -68,6 +69,8 @@ pub struct Worker<S, D, F, E> {
     /// Recent results, which show whether a message or an outage causes a failure, and the circuit breakers.
     attribution: Mutex<Attribution>,
     retry_budget: Mutex<RetryBudget>,
+    /// Until then, the table of parked deliveries is taken to be missing.
+    table_missing_until: Mutex<Monotonic>,
 }
 
 /// The result of a batch.
@@ -108,6 +111,7 @@ where
             attempts,
             attribution,
             retry_budget: Mutex::default(),
+            table_missing_until: Mutex::default(),
         }
     }
 
@@ -139,10 +143,15 @@ where
         let mut report = Report::default();
         report.course.rows = batch.units.len();
         report.totals.batches = 1;
-        let retries =
-            batch.units.iter().filter(|unit| matches!(unit.delivery.receipt, AnyReceipt::Parked(_))).count();
+        let is_parked = |unit: &&Unit<AnyReceipt<R, S>, H>| unit.delivery.receipt.parked_row().is_some();
+        let retries = batch.units.iter().filter(is_parked).count();
+        let may_end_a_wait =
+            batch.units.iter().filter(is_parked).any(|unit| awaited_aggregate(unit).is_some());
         let began = self.surroundings.now();
         self.process_batch(batch, &mut report).await;
+        if may_end_a_wait {
+            self.surroundings.wake_parked();
+        }
         // `refused` counts the failures of all deliveries, and only those of parked ones are charged.
         self.charge_retries(retries.min(report.course.refused), began);
         self.refresh_parked_count().await;
@@ -152,7 +161,7 @@ where
     }
 
     /// Attempts the batch in rounds. Each round after the first retries the deliveries that were kept in
-    /// memory.
+    /// memory, and takes up those that followed a failed one of their aggregate.
     async fn process_batch<R: Receipt, H: Handler<S::Transaction>>(
         &self,
         batch: Batch<AnyReceipt<R, S>, H>,
@@ -180,45 +189,27 @@ where
             let stuck_at = began.get_or_insert(now).plus(STUCK_AFTER);
             units.retain(|unit| !unit.delivery.receipt.is_expired(now));
 
-            // Apply the deliveries, and act on each result.
-            let mut in_memory = Vec::new();
-            let mut round = self.attribution().begin_round();
-            for Concluded { result, operation, handler } in self.run(units, look_first).await {
-                let kept = match result {
-                    Ok(committed) => self.finish_committed(committed, &operation, &mut round, report).await,
-                    Err(failed) => match &failed.error {
-                        // A schema error, or only the handler's statement failed: the message may be the cause.
-                        ProcessError::Store(error)
-                            if matches!(error, StoreError::Schema(_))
-                                || failed.cause == FailureOrigin::Statement =>
-                        {
-                            self.handle_failure(failed, &operation, overdue, &mut round, report).await
-                        }
-                        // The database failed, so keep the delivery for the next round.
-                        ProcessError::Store(_) | ProcessError::CommitUnknown(_) => Some(failed),
-                        #[cfg(feature = "mutants")]
-                        ProcessError::Handler(_) | ProcessError::Gap { .. }
-                            if report.course.rows > 1 && Safeguard::AckByDelivery.is_disabled_by_test() =>
-                        {
-                            let _ = mutants::acknowledge_unproven(failed).await;
-                            None
-                        }
-                        ProcessError::Handler(_) | ProcessError::Gap { .. } => {
-                            self.handle_failure(failed, &operation, overdue, &mut round, report).await
-                        }
-                    },
-                };
-                in_memory.extend(kept.map(|failed| (failed, operation, handler)));
-            }
+            let Unfinished { mut in_memory, followers, .. } =
+                self.attempt(units, look_first, overdue, report).await;
+            // A COMMIT with an unknown outcome may have succeeded.
+            look_first = true;
 
-            tries += 1;
+            tries += u32::from(!in_memory.is_empty());
             if tries >= TRIES_IN_MEMORY || stuck {
                 in_memory = self.park_stuck(in_memory, tries, report).await;
             }
-            let Some((failed, operation, _)) = in_memory.first() else { return };
+            let Some((failed, operation, _)) = in_memory.first() else {
+                units = followers;
+                drop_stale(&mut units, report);
+                if units.is_empty() {
+                    return;
+                }
+                continue;
+            };
 
             // Keep the deliveries in memory, so that the broker does not raise their delivery count.
-            self.report_news(&News::InHand { operation, error: &failed.error, rows: in_memory.len(), tries });
+            let rows = in_memory.len() + followers.len();
+            self.report_news(&News::InHand { operation, error: &failed.error, rows, tries });
             // If the first delivery can be parked, reading its marker will test whether the database answers.
             let probe = (!failed.stays_with_broker()).then(|| operation.clone());
 
@@ -232,6 +223,9 @@ where
             if !self.surroundings.pause(pause).await {
                 for (failed, ..) in in_memory {
                     self.hand_back(failed, Duration::ZERO, report).await;
+                }
+                for unit in followers {
+                    self.return_unprocessed(unit.delivery).await;
                 }
                 return;
             }
@@ -247,11 +241,65 @@ where
                 operation,
                 handler,
             };
-            units = in_memory.into_iter().map(again).collect();
+            units = in_memory.into_iter().map(again).chain(followers).collect();
             drop_stale(&mut units, report);
-            // A COMMIT with an unknown outcome may have succeeded.
-            look_first = true;
         }
+    }
+
+    /// Runs one round: applies the deliveries whose turn it is, and acts on each result.
+    async fn attempt<R: Receipt, H: Handler<S::Transaction>>(
+        &self,
+        units: Vec<Unit<AnyReceipt<R, S>, H>>,
+        look_first: bool,
+        overdue: bool,
+        report: &mut Report,
+    ) -> Unfinished<AnyReceipt<R, S>, H> {
+        let mut unfinished = Unfinished::default();
+        let units = self.filter_in_turn(units, &mut unfinished, report).await;
+        // The deliveries that `filter_in_turn` has left follow all of `units` that have their aggregate.
+        let later = std::mem::take(&mut unfinished);
+
+        let mut round = self.attribution().begin_round();
+        for Concluded { result, operation, handler } in self.run(units, look_first).await {
+            let held = result.as_ref().err().and_then(|failed| held_aggregate(failed, &operation));
+            let result = match result {
+                // Only an aggregate's first failure counts, because the later deliveries did not have their turn.
+                Err(failed) if unfinished.has_stopped(held.as_deref()) => {
+                    unfinished.followers.push(Unit { delivery: failed.again(), operation, handler });
+                    continue;
+                }
+                result => result,
+            };
+            unfinished.stopped.extend(held);
+
+            let kept = match result {
+                Ok(committed) => self.finish_committed(committed, &operation, &mut round, report).await,
+                Err(failed) => match &failed.error {
+                    // A schema error, or only the handler's statement failed: the message may be the cause.
+                    ProcessError::Store(error)
+                        if matches!(error, StoreError::Schema(_))
+                            || failed.cause == FailureOrigin::Statement =>
+                    {
+                        self.handle_failure(failed, &operation, overdue, &mut round, report).await
+                    }
+                    // The database failed, so keep the delivery for the next round.
+                    ProcessError::Store(_) | ProcessError::CommitUnknown(_) => Some(failed),
+                    #[cfg(feature = "mutants")]
+                    ProcessError::Handler(_) | ProcessError::Gap { .. }
+                        if report.course.rows > 1 && Safeguard::AckByDelivery.is_disabled_by_test() =>
+                    {
+                        let _ = mutants::acknowledge_unproven(failed).await;
+                        None
+                    }
+                    ProcessError::Handler(_) | ProcessError::Gap { .. } => {
+                        self.handle_failure(failed, &operation, overdue, &mut round, report).await
+                    }
+                },
+            };
+            unfinished.in_memory.extend(kept.map(|failed| (failed, operation, handler)));
+        }
+        unfinished.append(later);
+        unfinished
     }
 
     /// Parks deliveries that have been unacknowledged for too long, and returns those that must stay in
@@ -332,20 +380,30 @@ where
     async fn run<R: Receipt, H: Handler<S::Transaction>>(
         &self,
         units: Vec<Unit<R, H>>,
-        look_first: bool,
+        mut look_first: bool,
     ) -> Vec<Concluded<R, H>> {
         let operations: Vec<&Operation> = units.iter().map(|unit| &unit.operation).collect();
         let hints = self.filter.hints(&operations).await;
         let mut likely_duplicates = Vec::new();
-        let mut unknown = Vec::new();
+        let mut in_order = Vec::new();
+        let mut aggregates = Vec::new();
         for (unit, hint) in units.into_iter().zip(hints) {
-            match hint {
-                Hint::Unknown => unknown.push(unit),
-                Hint::Repeat | Hint::Contradiction => likely_duplicates.push(unit),
+            let is_likely_duplicate = match hint {
+                Hint::Unknown => false,
+                Hint::Repeat | Hint::Contradiction => true,
+            };
+            // A hint may be wrong, so it must not move a delivery behind later ones of its aggregate.
+            let aggregate = awaited_aggregate(&unit);
+            if is_likely_duplicate && aggregate.is_none() {
+                likely_duplicates.push(unit);
+            } else {
+                look_first |= is_likely_duplicate;
+                in_order.push(unit);
+                aggregates.push(aggregate);
             }
         }
 
-        let mut concluded = self.inbox.process_all(unknown, look_first).await;
+        let mut concluded = self.inbox.process_in_order(in_order, &aggregates, look_first).await;
         #[cfg(feature = "mutants")]
         if Safeguard::HintIsChecked.is_disabled_by_test() {
             concluded.extend(likely_duplicates.drain(..).map(Concluded::believed));
@@ -492,6 +550,10 @@ where
         self.retry_budget.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(super) fn table_missing_until(&self) -> std::sync::MutexGuard<'_, Monotonic> {
+        self.table_missing_until.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(super) fn report_news(&self, news: &News<'_>) {
         self.surroundings.tell(news);
     }
@@ -525,4 +587,4 @@ fn drop_stale<R: Receipt, H>(units: &mut Vec<Unit<R, H>>, report: &mut Report) {
 }
 
 /// A delivery that is kept in memory, with the operation and handler for its retry.
-type KeptInMemory<R, H> = (Failed<R>, Operation, H);
+pub(super) type KeptInMemory<R, H> = (Failed<R>, Operation, H);

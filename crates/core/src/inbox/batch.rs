@@ -31,14 +31,21 @@ struct OperationGroup {
 }
 
 /// Returns one result per operation, in order. `look_first` reads the markers before the first transaction.
-pub(super) async fn run<S, H>(store: &S, work: &[Work<'_, H>], look_first: bool) -> Vec<OperationResult>
+/// `aggregates` is empty, or has the aggregate of each operation.
+pub(super) async fn run<S, H>(
+    store: &S,
+    work: &[Work<'_, H>],
+    aggregates: &[Option<String>],
+    look_first: bool,
+) -> Vec<OperationResult>
 where
     S: InboxStore,
     H: Handler<S::Transaction>,
 {
-    let mut batch = InboxBatch { store, work, results: vec![None; work.len()] };
+    let mut batch = InboxBatch { store, work, aggregates, results: vec![None; work.len()] };
     let mut queue = rounds(work, look_first);
-    while let Some(group) = queue.pop_front() {
+    while let Some(mut group) = queue.pop_front() {
+        batch.hold_back_followers(&mut group);
         if group.members.len() > 1 && batch.follows_failures(group.members[0]) {
             // In a run of bad messages, each would otherwise fail twice: in its group, and then alone.
             split(group, &[1], &mut queue);
@@ -86,6 +93,7 @@ fn split(mut group: OperationGroup, places: &[usize], queue: &mut VecDeque<Opera
 struct InboxBatch<'a, S, H> {
     store: &'a S,
     work: &'a [Work<'a, H>],
+    aggregates: &'a [Option<String>],
     results: Vec<Option<OperationResult>>,
 }
 
@@ -94,6 +102,30 @@ where
     S: InboxStore,
     H: Handler<S::Transaction>,
 {
+    /// Removes the operations that follow a failed one of their aggregate from the group, and gives them its failure.
+    fn hold_back_followers(&mut self, group: &mut OperationGroup) {
+        let mut first_failures: HashMap<&str, usize> = HashMap::new();
+        for (index, (aggregate, result)) in self.aggregates.iter().zip(&self.results).enumerate() {
+            if let (Some(aggregate), Some(Err(failure))) = (aggregate, result)
+                && failure.cause != FailureOrigin::Guard
+            {
+                first_failures.entry(aggregate).or_insert(index);
+            }
+        }
+        if first_failures.is_empty() {
+            return;
+        }
+
+        group.members.retain(|&index| {
+            let failed =
+                self.aggregates[index].as_deref().and_then(|aggregate| first_failures.get(aggregate));
+            let Some(&failed) = failed.filter(|failed| **failed < index) else { return true };
+            let failure = self.results[failed].clone();
+            self.results[index] = failure;
+            false
+        });
+    }
+
     /// Returns whether the handlers of the two operations before this one have failed.
     fn follows_failures(&self, index: usize) -> bool {
         let has_failed = |result: &Option<OperationResult>| {
@@ -108,11 +140,12 @@ where
         mut group: OperationGroup,
         queue: &mut VecDeque<OperationGroup>,
     ) -> Result<(), InboxFailure> {
-        if group.read_markers {
+        if group.read_markers && !group.members.is_empty() {
             let halt = self.read_markers(&mut group).await;
             if let Err(halt) = halt {
                 return self.handle_halt(halt, group, queue);
             }
+            self.hold_back_followers(&mut group);
         }
         if group.members.is_empty() {
             return Ok(());

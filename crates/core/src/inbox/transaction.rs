@@ -190,7 +190,8 @@ async fn check_guards<'a, Tx: InboxTransaction, H: Handler<Tx>>(
                 from.map_or_else(|| "nothing".to_owned(), |from| format!("{from:?}"))
             ))),
         };
-        return Err(Halt::Operation(at, result.map_err(InboxFailure::from)));
+        let result = result.map_err(|error| InboxFailure { error, cause: FailureOrigin::Guard });
+        return Err(Halt::Operation(at, result));
     }
     Ok(advances)
 }

@@ -5,6 +5,7 @@ mod batch;
 mod cutoff;
 mod database_errors;
 pub mod memory;
+mod order;
 mod outages;
 mod parked;
 mod records;

@@ -23,6 +23,7 @@ use consign_store::operators::local_time::LocalTimes;
 use consign_store::outbox::effect::push_cutoff::PushCutoff;
 use consign_store::record::{Audit, DeadEvent};
 
+use super::later_events;
 use super::letter::{self, Letter, LetterId};
 use crate::{effects, reach};
 
@@ -140,7 +141,13 @@ impl Decider<'_> {
                 ""
             };
             results.push(if decided.contains(id) {
-                Ok(format!("{}{warning}", verb.meaning(id)))
+                let is_requeued_message = verb != Verb::Discard && matches!(id, LetterId::Delivery(_));
+                let later = if is_requeued_message {
+                    Box::pin(later_events::describe(self.store, self.config, id)).await
+                } else {
+                    String::new()
+                };
+                Ok(format!("{}{warning}{later}", verb.meaning(id)))
             } else if let Some(why) = why_withheld(id) {
                 Err(anyhow::anyhow!("the HTTP call {why}"))
             } else {

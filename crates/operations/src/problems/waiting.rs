@@ -6,6 +6,7 @@ use std::time::Duration;
 use consign_config::{Config, Reads};
 use consign_core::failure::FailureReason;
 use consign_core::finding::{Severity, counted};
+use consign_core::ports::HOLD_BACK_MAX;
 use consign_core::printed::{shell_operand, shell_option};
 
 use super::causes::Symptom;
@@ -39,7 +40,7 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
             event_types(group)
         )),
         // Only a warning, because `doctor` may run before the relay is started.
-        Cause::Unclaimed | Cause::Queued => waiting(
+        Cause::Unclaimed | Cause::Queued | Cause::Behind => waiting(
             "look for an unreachable destination, a backlog, or an earlier event of the same aggregate; if no relay is \
              running, start one",
         ),
@@ -126,6 +127,15 @@ pub(crate) fn stuck_messages(group: &Group, truncated: bool) -> Option<RuntimePr
     let consumer = group.target.as_deref().unwrap_or_default();
     let problem =
         describe("messages-parked", Subject::Consumer(consumer.into()), group, "message", truncated);
+    let overtaken = if group.age >= HOLD_BACK_MAX {
+        format!(
+            "; after {} minutes, a failed message no longer holds back its aggregate",
+            HOLD_BACK_MAX.as_secs() / 60
+        )
+    } else {
+        String::new()
+    };
+
     // *Held* messages have failed while no other succeeded. Their attempts do not count, so they can wait for ever.
     if group.cause == Cause::Held {
         // A single message may itself be at fault.
@@ -135,15 +145,24 @@ pub(crate) fn stuck_messages(group: &Group, truncated: bool) -> Option<RuntimePr
             ("deliveries-held", Severity::Error)
         };
         let fix = format!(
-            "fix the cause, and the consumer retries by itself; {}",
+            "fix the cause, and the consumer retries by itself; {}{overtaken}",
             skip_advice(consumer, group.count)
         );
         return Some(RuntimeProblem { code, severity, ..problem }.with_fix(fix));
     }
+    let retry = "fix the cause that the error names, and make sure that the consumer is running; it retries by itself";
     let fix = if group.cause == Cause::OlderThanPurge {
-        "list them with `consign dead list --reason \"marker purge\"`, and discard or requeue each"
+        "list them with `consign dead list --reason \"marker purge\"`, and discard or requeue each".to_owned()
+    } else if group.cause == Cause::Behind {
+        format!(
+            "fix the cause of the failed message that `consign status` lists, and the consumer applies the others in \
+             order; {}",
+            skip_advice(consumer, 1)
+        )
+    } else if group.cause == Cause::Failed {
+        format!("{retry}{overtaken}")
     } else {
-        "fix the cause that the error names, and make sure that the consumer is running; it retries by itself"
+        retry.to_owned()
     };
     (group.age >= GRACE).then(|| problem.with_fix(fix))
 }

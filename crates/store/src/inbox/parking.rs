@@ -1,7 +1,7 @@
 //! Parks messages: stores them in the database until their next attempt is due.
 //!
 //! A message is parked if its handler failed, or if it arrived before an earlier version of its aggregate (a
-//! *version gap*). The broker's copy can then be acknowledged.
+//! *version gap*), or if an earlier message of its aggregate is parked. The broker's copy can then be acknowledged.
 //!
 //! Consumers poll for due messages without locks. If there are any, a transaction locks them, leases them
 //! under a new token so that no other process takes them, and reads them in full. After the attempt, the
@@ -13,7 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use consign_core::delivery::Message;
 use consign_core::event::Headers;
-use consign_core::ports::{ParkDelivery, ParkedDelivery, Parking, StoreError};
+use consign_core::ports::{HOLD_BACK_MAX, Holder, ParkDelivery, ParkedDelivery, Parking, StoreError};
 use futures_util::FutureExt;
 use uuid::Uuid;
 
@@ -29,7 +29,8 @@ use crate::operators::record::draft::identity::MessageIdentity;
 use crate::operators::record::draft::{ParkedDraft, reason_of, reason_word};
 use crate::sql::{
     DEAD_DELIVERY_FIND, PARK, PARKED_ADOPT, PARKED_COUNT_OWN, PARKED_DELETE, PARKED_FETCH, PARKED_FIND,
-    PARKED_GIVE_BACK, PARKED_LEASE, PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE, PARKED_SELECT, UNPARK,
+    PARKED_GIVE_BACK, PARKED_HOLDERS, PARKED_IN_TURN, PARKED_LEASE, PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE,
+    PARKED_SELECT, UNPARK,
 };
 use crate::table::headers;
 use crate::table::numbers::micros;
@@ -55,7 +56,14 @@ impl<D: Backend> Parking for Inbox<D> {
         // If the table rejects an empty message too, report an outage instead. The probe is always rolled
         // back.
         let empty = Message::default();
-        let probe = ParkDelivery { business_key: None, message: &empty, detail: "", step: None, ..*parked };
+        let probe = ParkDelivery {
+            business_key: None,
+            message: &empty,
+            detail: "",
+            step: None,
+            aggregate: None,
+            ..*parked
+        };
         let probe = ParkedDraft::new(&probe)?;
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
@@ -107,6 +115,20 @@ impl<D: Backend> Parking for Inbox<D> {
             .boxed()
         });
         unit.await
+    }
+
+    async fn holders(&self, consumer: &str, aggregates: &[&str]) -> Result<Vec<Holder>, StoreError> {
+        let select = query(&Sql::own(self.store().dialect(), PARKED_HOLDERS)).set("consumer", consumer);
+        let select = select.set("age", micros(HOLD_BACK_MAX)).list("keys", aggregates.iter().copied());
+        let holder = |row: &Row| {
+            let leased_id: Option<i64> = row.get("leased_id")?;
+            Ok(Holder {
+                aggregate: row.get("aggregate")?,
+                id: row.get("id")?,
+                is_leased: leased_id.is_some(),
+            })
+        };
+        self.store().list(select, holder).await
     }
 
     /// Deletes a parked message. Returns false if it is no longer leased under this token.
@@ -208,7 +230,7 @@ impl<D: Backend> Parking for Inbox<D> {
 struct Polled {
     /// Whether any parked message is due.
     any_due: bool,
-    /// Messages that are not due yet, but whose missing predecessor has now been applied.
+    /// Messages that are not due yet, but no longer wait for an earlier version or message.
     unblocked: Vec<i64>,
 }
 
@@ -247,17 +269,27 @@ pub(super) async fn delete(session: &mut Session<'_>, id: i64) -> Result<(), Uni
 async fn poll(session: &mut Session<'_>, consumer: &str, limit: u32) -> Result<Polled, UnitError> {
     let select = query(&session.own(PARKED_LOOK)).set("consumer", consumer).set("limit", limit);
     let mut found = Polled { any_due: false, unblocked: Vec::new() };
+    let mut any_behind = false;
     for row in select.fetch_all(session).await.map_err(with_migration_advice)? {
-        if row.get("next")? {
+        if row.get("behind")? {
+            any_behind = true;
+        } else if row.get("next")? {
             found.unblocked.push(row.get("id")?);
         } else {
             found.any_due = true;
         }
     }
+
+    if any_behind {
+        let select = query(&session.own(PARKED_IN_TURN)).set("consumer", consumer).set("limit", limit);
+        for row in select.set("age", micros(HOLD_BACK_MAX)).fetch_all(session).await? {
+            found.unblocked.push(row.get("id")?);
+        }
+    }
     Ok(found)
 }
 
-/// Locks up to `limit` messages: first the due ones, oldest first, then those whose version gap has closed.
+/// Locks up to `limit` messages: first the due ones, oldest first, then those whose wait has ended.
 async fn lock(
     session: &mut Session<'_>,
     consumer: &str,
@@ -273,7 +305,7 @@ async fn lock(
             ids.push(row.get("id")?);
         }
     }
-    // A message whose gap has closed may have become due since the poll, so avoid locking it twice.
+    // A message whose wait has ended may have become due since the poll, so avoid locking it twice.
     let unblocked = found.unblocked.iter().copied().filter(|id| !ids.contains(id));
     let unblocked: Vec<i64> = unblocked.take((limit as usize).saturating_sub(ids.len())).collect();
     for row in query(&session.own(PARKED_LOCK)).list("ids", unblocked).fetch_all(session).await? {

@@ -27,6 +27,7 @@ fn parked(message: &Message) -> ParkDelivery<'_> {
         detail: "handler failed",
         attempts: 2,
         step: None,
+        aggregate: None,
         delay: Duration::ZERO,
     }
 }
@@ -239,4 +240,59 @@ pub async fn returned_and_released_deliveries_are_due_immediately<F: InboxFixtur
     let released = due(&fixture, CONSUMER).await;
 
     assert_eq!((bodies(&again), bodies(&released)), (vec!["kept".into()], vec!["held".into()]));
+}
+
+fn of_aggregate<'a>(message: &'a Message, aggregate: &'a str, reason: ParkReason) -> ParkDelivery<'a> {
+    ParkDelivery { reason, aggregate: Some(aggregate), delay: LATER, ..parked(message) }
+}
+
+/// Returns the aggregate of each holder, and whether it is leased, in the order of their ids.
+async fn holders<F: InboxFixture>(fixture: &F, aggregates: &[&str]) -> Vec<(String, bool)> {
+    let mut holders = fixture.store().holders(CONSUMER, aggregates).await.expect("the holders can be read");
+    holders.sort_by_key(|holder| holder.id);
+    holders.into_iter().map(|holder| (holder.aggregate, holder.is_leased)).collect()
+}
+
+pub async fn only_a_parked_delivery_of_the_same_consumer_and_aggregate_holds_the_order<F: InboxFixture>(
+    kind: F::Kind,
+) {
+    let fixture = F::fresh(kind).await;
+    let [failed, behind, held, other, guarded] =
+        ["failed", "behind", "held", "other", "guarded"].map(message);
+    park(&fixture, &of_aggregate(&failed, "a", ParkReason::Retry)).await;
+    park(&fixture, &of_aggregate(&behind, "a", ParkReason::Behind)).await;
+    park(&fixture, &of_aggregate(&held, "b", ParkReason::Held)).await;
+    park(&fixture, &ParkDelivery { consumer: "sms", ..of_aggregate(&other, "c", ParkReason::Retry) }).await;
+    park(&fixture, &parked_step(&guarded, ParkReason::Retry, 2)).await;
+
+    assert_eq!(holders(&fixture, &["a", "b"]).await, [("a".into(), false), ("b".into(), false)]);
+    assert_eq!(holders(&fixture, &["A", "a ", "c", "order:42"]).await, []);
+}
+
+/// The deliveries behind a failed one are leased in order once it is gone, and by one process at a time.
+pub async fn waiting_deliveries_are_leased_in_order_after_the_failed_one<F: InboxFixture>(kind: F::Kind) {
+    let fixture = F::fresh(kind).await;
+    let [first, second, third, fourth] = ["first", "second", "third", "fourth"].map(message);
+    let failed = of_aggregate(&first, "a", ParkReason::Retry);
+    park(&fixture, &failed).await;
+    // Parking a delivery again must not change its place.
+    for message in [&second, &third, &fourth, &second] {
+        park(&fixture, &of_aggregate(message, "a", ParkReason::Behind)).await;
+    }
+    assert_eq!(due(&fixture, CONSUMER).await.len(), 0, "the failed delivery is not due");
+
+    park(&fixture, &ParkDelivery { delay: Duration::ZERO, ..failed }).await;
+    let retried = due(&fixture, CONSUMER).await;
+    assert_eq!(bodies(&retried), ["first"]);
+    assert_eq!(due(&fixture, CONSUMER).await.len(), 0, "the failed delivery is being retried");
+    assert!(unpark(&fixture, &retried[0]).await);
+
+    let next = fixture.store().due(CONSUMER, 2, LEASE).await.expect("due deliveries can be read");
+    assert_eq!(bodies(&next), ["second", "third"]);
+    assert_eq!(holders(&fixture, &["a"]).await, [true, true, false].map(|leased| ("a".to_owned(), leased)));
+    assert_eq!(due(&fixture, CONSUMER).await.len(), 0, "earlier deliveries are leased");
+    for delivery in &next {
+        assert!(unpark(&fixture, delivery).await);
+    }
+    assert_eq!(bodies(&due(&fixture, CONSUMER).await), ["fourth"]);
 }

@@ -47,6 +47,7 @@ impl State {
         let gap = waited(ParkReason::Gap);
         let retry = waited(ParkReason::Retry);
         let held = waited(ParkReason::Held);
+        let behind = waited(ParkReason::Behind);
         let unknown = self.unknown_commits.iter().rev().find(|(known, _)| *known == order);
         let was_applied = unknown.map(|(_, applied)| *applied);
 
@@ -55,6 +56,7 @@ impl State {
                 self.log.met.meet(Met::Applied);
                 self.log.met.meet_if(gap, Met::GapResumed);
                 self.log.met.meet_if(retry, Met::RetryApplied);
+                self.log.met.meet_if(behind, Met::AppliedInTurn);
                 self.log.met.meet_if(held, Met::AppliedAfterAPause);
                 let now = self.log.now;
                 let process = self.running.0;
@@ -153,6 +155,7 @@ impl WorkerContext for Environment {
             News::Parking { reason, .. } => state.log.met.meet(match reason {
                 ParkReason::Gap => Met::GapParked,
                 ParkReason::Held => Met::HeldParked,
+                ParkReason::Behind => Met::ParkedBehind,
                 ParkReason::Retry | ParkReason::Requeued => Met::RetryParked,
             }),
             News::Pausing { .. } => {

@@ -33,6 +33,8 @@ crate::situations! {
     GapOverdue "gap-given-up" "A parked version waited too long and was dead-lettered.",
     RetryParked "refused-parked" "A failed delivery was parked for its next attempt.",
     RetryApplied "refused-then-applied" "A delivery that had failed was applied on a retry.",
+    ParkedBehind "parked-behind" "A delivery was parked behind an earlier one of its aggregate.",
+    AppliedInTurn "applied-in-turn" "A delivery that had waited behind another one was applied.",
     AttemptsExhausted "attempts-exhausted" "A delivery was dead-lettered after its last attempt.",
     HeldParked "held-parked" "A failed delivery was parked until further notice, because the failure may be systemic.",
     GroupBlocked "group-blocked" "A failed delivery stayed at the head of its FIFO group, because the failure may be systemic.",

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use consign_core::delivery::Message;
 use consign_core::operation::{Operation, StoredMarker};
-use consign_core::ports::{DeadDelivery, InboxStore, ParkDelivery, ParkedDelivery, Parking, StoreError};
+use consign_core::ports::{
+    DeadDelivery, Holder, InboxStore, ParkDelivery, ParkedDelivery, Parking, StoreError,
+};
 
 use crate::guard::StoreGuard;
 use crate::options::Fault;
@@ -170,6 +172,16 @@ impl Parking for SimInbox {
                 state.overdue.extend(fact.filter(|_| overdue).map(|fact| (state.running_process(), fact)));
             }
             due
+        })
+        .await
+    }
+
+    async fn holders(&self, consumer: &str, aggregates: &[&str]) -> Result<Vec<Holder>, StoreError> {
+        self.read(|state| {
+            aggregates
+                .iter()
+                .flat_map(|aggregate| state.tables.holders(consumer, aggregate, state.log.now))
+                .collect()
         })
         .await
     }

@@ -6,10 +6,13 @@ use std::time::Duration;
 use consign_core::delivery::Message;
 use consign_core::guard::Progress;
 use consign_core::operation::StoredMarker;
-use consign_core::ports::{ParkDelivery, ParkReason, ParkedDelivery};
+use consign_core::ports::{Holder, ParkDelivery, ParkReason, ParkedDelivery};
 use consign_core::time::Monotonic;
 
 use super::locks::Locks;
+
+/// How long a failed delivery holds back its aggregate. It is shortened, like all times of a run.
+const HOLD_BACK_MAX: Duration = Duration::from_secs(4);
 
 /// A row of the business table, which gets one row per effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,11 +52,27 @@ pub struct Parked {
     pub attempts: u32,
     /// The aggregate key and version of the message, if the consumer has a version guard.
     pub step: Option<(String, i64)>,
+    /// The aggregate whose later deliveries wait for this one.
+    pub aggregate: Option<String>,
+    pub parked_at: Monotonic,
     pub due_at: Monotonic,
     /// The lease token and the end of the lease.
     pub lease: Option<(String, Monotonic)>,
     /// At its last lease, the row was past its due time and no earlier version was parked.
     pub overdue: bool,
+}
+
+impl Parked {
+    fn is_leased(&self, now: Monotonic) -> bool {
+        self.lease.as_ref().is_some_and(|(_, until)| *until > now)
+    }
+
+    fn holds_back(&self, consumer: &str, aggregate: &str, now: Monotonic) -> bool {
+        let is_recent = now.since(self.parked_at) < HOLD_BACK_MAX;
+        self.consumer == consumer
+            && self.aggregate.as_deref() == Some(aggregate)
+            && (self.reason == ParkReason::Behind || is_recent || self.due_at <= now)
+    }
 }
 
 /// The uncommitted writes of an open transaction.
@@ -157,6 +176,7 @@ impl Tables {
             row.reason = parked.reason;
             row.attempts = parked.attempts;
             row.step = step;
+            row.aggregate = parked.aggregate.map(str::to_owned);
             row.due_at = due_at;
             if ends_lease {
                 row.lease = None;
@@ -172,6 +192,8 @@ impl Tables {
             reason: parked.reason,
             attempts: parked.attempts,
             step,
+            aggregate: parked.aggregate.map(str::to_owned),
+            parked_at: now,
             due_at,
             lease: None,
             overdue: false,
@@ -188,6 +210,30 @@ impl Tables {
         })
     }
 
+    /// Returns the deliveries that hold back an aggregate: each leased one, and the first of the others.
+    pub fn holders(&self, consumer: &str, aggregate: &str, now: Monotonic) -> Vec<Holder> {
+        let rows = self.parked.iter().filter(|row| row.holds_back(consumer, aggregate, now));
+        let leased = rows.clone().filter(|row| row.lease.is_some());
+        let holder = |row: &Parked| Holder {
+            aggregate: aggregate.to_owned(),
+            id: row.id,
+            is_leased: row.lease.is_some(),
+        };
+        leased.chain(rows.filter(|row| row.lease.is_none()).take(1)).map(holder).collect()
+    }
+
+    /// Returns true if the delivery has waited behind others of its aggregate, and its turn has come.
+    fn is_in_turn(&self, row: &Parked, now: Monotonic) -> bool {
+        let Some(aggregate) = row.aggregate.as_deref().filter(|_| row.reason == ParkReason::Behind) else {
+            return false;
+        };
+        !self.parked.iter().any(|earlier| {
+            earlier.id < row.id
+                && earlier.holds_back(&row.consumer, aggregate, now)
+                && (earlier.reason != ParkReason::Behind || earlier.is_leased(now))
+        })
+    }
+
     /// Leases due deliveries. With `waits_here`, a version is not overdue while an earlier one is parked.
     pub fn due(
         &mut self,
@@ -197,7 +243,6 @@ impl Tables {
         now: Monotonic,
         waits_here: bool,
     ) -> Vec<ParkedDelivery> {
-        let free = |row: &Parked| row.lease.as_ref().is_none_or(|(_, until)| *until <= now);
         let next = |row: &Parked| {
             let step = row.step.as_ref().filter(|_| row.reason == ParkReason::Gap);
             step.is_some_and(|(aggregate, version)| {
@@ -209,10 +254,15 @@ impl Tables {
         let mut found: Vec<usize> = (0..self.parked.len())
             .filter(|place| {
                 let row = &self.parked[*place];
-                row.consumer == consumer && free(row) && (row.due_at <= now || next(row))
+                row.consumer == consumer
+                    && !row.is_leased(now)
+                    && (row.due_at <= now || next(row) || self.is_in_turn(row, now))
             })
             .collect();
-        found.sort_by_key(|place| (self.parked[*place].due_at, self.parked[*place].id));
+        found.sort_by_key(|place| {
+            let row = &self.parked[*place];
+            (if self.is_in_turn(row, now) { now } else { row.due_at }, row.id)
+        });
         found.truncate(limit as usize);
 
         let mut deliveries = Vec::with_capacity(found.len());

@@ -13,11 +13,16 @@ pub const AMOUNT: i64 = 10;
 impl Deployment {
     /// Inserts one event that is due now.
     pub async fn insert_event(&self, id: &str, event_type: &str, payload: &str) {
+        self.insert_event_of(1, id, event_type, payload).await;
+    }
+
+    /// Like [`Deployment::insert_event`], for the given aggregate.
+    pub async fn insert_event_of(&self, aggregate: u32, id: &str, event_type: &str, payload: &str) {
         let [id, event_type, payload] = [id, event_type, payload].map(|text| self.quote(text));
         let now = self.now();
         let insert = format!(
             "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
-             VALUES ({id}, 1, {event_type}, {payload}, 'NEW', {now}, {now})"
+             VALUES ({id}, {aggregate}, {event_type}, {payload}, 'NEW', {now}, {now})"
         );
         self.sql().run(&insert).await;
     }
@@ -28,10 +33,10 @@ impl Deployment {
         if matches!(self.sql(), Sql::MySql(_)) { quoted.replace('\\', "\\\\") } else { quoted }
     }
 
-    /// Inserts an `OrderPaid` event that is due now.
+    /// Inserts an `OrderPaid` event that is due now. Its aggregate is the order.
     pub async fn insert_payment(&self, event_id: &str, order: u32, user: u32, amount: u32) {
         let payload = format!(r#"{{"orderId":{order},"userId":{user},"amount":{amount}}}"#);
-        self.insert_event(event_id, "OrderPaid", &payload).await;
+        self.insert_event_of(order, event_id, "OrderPaid", &payload).await;
     }
 
     /// Inserts the events of paid orders 1 to `rows`, with the same content as [`Deployment::purchase`].

@@ -10,6 +10,7 @@ use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 
 on_both! {
     a_dead_delivery_is_requeued_and_applied_once_its_account_exists
+    status_shows_the_wait_for_the_order_and_a_requeue_names_the_later_event
     a_dead_event_is_requeued_and_sent_under_its_event_id
     dead_letters_at_a_broker_are_named_with_their_queue;
     full:
@@ -26,7 +27,10 @@ super::on_sqlite! {
     outboxes_are_selected_by_name
     invalid_names_and_filters_are_rejected_before_any_change
 }
-super::on_postgres! { a_dead_delivery_is_requeued_and_applied_once_its_account_exists }
+super::on_postgres! {
+    a_dead_delivery_is_requeued_and_applied_once_its_account_exists
+    status_shows_the_wait_for_the_order_and_a_requeue_names_the_later_event
+}
 
 fn list(deployment: &Deployment, arguments: &[&str]) -> Vec<Value> {
     let listed = run_json(&[&["dead", "list"], arguments].concat(), &deployment.config, 0);
@@ -88,6 +92,10 @@ async fn a_dead_delivery_is_requeued_and_applied_once_its_account_exists(deploym
     );
 
     assert_eq!(requeued["requeued"][0]["id"], id.as_str(), "{requeued}");
+    assert_contains(
+        &requeued.to_string(),
+        &["it is not known whether later events of its aggregate were applied"],
+    );
     deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 77", 100).await;
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
     assert!(ids(&deployment, &[]).is_empty());
@@ -98,6 +106,26 @@ async fn a_dead_delivery_is_requeued_and_applied_once_its_account_exists(deploym
     assert_eq!(deployment.audit_log().await.len(), 1);
     assert_eq!(deployment.points(77).await, 100);
     drain(everything).await;
+}
+
+async fn status_shows_the_wait_for_the_order_and_a_requeue_names_the_later_event(deployment: Deployment) {
+    let parked = |reason| format!("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = '{reason}'");
+    let everything = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.insert_payment("e-1", 1, 77, 100).await;
+    deployment.until(WAIT_LIMIT, &parked("HELD"), 1).await;
+    deployment.insert_event_of(1, "e-2", "OrderPaid", r#"{"orderId":2,"userId":7,"amount":5}"#).await;
+    deployment.until(WAIT_LIMIT, &parked("BEHIND"), 1).await;
+
+    let status = run_command(&["status"], &deployment.config).unwrapped();
+    assert_contains(&status.stdout, &["becomes a dead letter, for about 15 minutes at most"]);
+    assert_eq!(deployment.points(7).await, 0);
+
+    deployment.insert_payment("e-0", 100, 8, 0).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 5).await;
+    drain(everything).await;
+    let id = ids(&deployment, &[]).pop().unwrap();
+    let requeued = run_command(&["dead", "requeue", &id], &deployment.config).unwrapped();
+    assert!(requeued.mentions("the later event \"e-2\" of its aggregate was applied"), "{}", requeued.stdout);
 }
 
 async fn a_dead_delivery_is_discarded_and_stays_in_its_table(deployment: Deployment) {

@@ -266,7 +266,7 @@ async fn ids_match_exactly_and_aggregates_show_their_newest_events(deployment: D
         assert_eq!(traced.facts()[0], "intent recorded", "{id}");
     }
     for number in 0..20 {
-        deployment.insert_payment(&format!("e-{number}"), number, 7, 1).await;
+        deployment.insert_payment(&format!("e-{number}"), 1, 7, 1).await;
     }
 
     for letter in ["outbox:e-7", "outbox/main:e-7"] {

@@ -12,8 +12,8 @@ use consign_core::guard::Progress;
 use consign_core::inbox::{Handler, HandlerError};
 use consign_core::operation::{Comparison, Operation, StoredMarker};
 use consign_core::ports::{
-    Advance, CommitError, DeadDelivery, InboxStore, InboxTransaction, Mark, ParkDelivery, ParkedDelivery,
-    Parking, StoreError,
+    Advance, CommitError, DeadDelivery, Holder, InboxStore, InboxTransaction, Mark, ParkDelivery,
+    ParkedDelivery, Parking, StoreError,
 };
 use consign_core::value::Value;
 
@@ -64,6 +64,7 @@ pub enum Step {
     RecordConflict,
     RecordDead,
     Park,
+    ReadHolders,
     Unpark,
     Ack,
     Retry,
@@ -91,6 +92,7 @@ struct State {
     conflicts: Vec<String>,
     dead: Vec<String>,
     parked: Vec<String>,
+    holders: Vec<Holder>,
     retries: Vec<Duration>,
     steps: Vec<Step>,
     faults: VecDeque<Fault>,
@@ -110,6 +112,10 @@ impl Memory {
         let memory = Self::default();
         memory.state().faults.extend(faults);
         memory
+    }
+
+    pub fn fail_next(&self, fault: Fault) {
+        self.state().faults.push_back(fault);
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -353,12 +359,21 @@ impl Parking for Memory {
         self.step(Step::Park)?;
         let ParkDelivery { reason, detail, attempts, step, delay, .. } = delivery;
         let entry = format!("{reason:?} {step:?} after {attempts} attempts for {delay:?}: {detail}");
-        self.state().parked.push(entry);
+        let mut state = self.state();
+        state.parked.push(entry);
+        let id = i64::try_from(state.parked.len()).unwrap();
+        let holder = |aggregate: &str| Holder { aggregate: aggregate.into(), id, is_leased: false };
+        state.holders.extend(delivery.aggregate.map(holder));
         Ok(())
     }
 
     async fn due(&self, _: &str, _: u32, _: Duration) -> Result<Vec<ParkedDelivery>, StoreError> {
         Ok(Vec::new())
+    }
+
+    async fn holders(&self, _: &str, _: &[&str]) -> Result<Vec<Holder>, StoreError> {
+        self.step(Step::ReadHolders)?;
+        Ok(self.state().holders.clone())
     }
 
     async fn unpark(&self, _: i64, _: &str) -> Result<bool, StoreError> {

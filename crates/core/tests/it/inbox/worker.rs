@@ -154,7 +154,7 @@ impl Consumer {
         Self::over(memory, DeadLetters::Destination(Arc::new(destination), route), Hint::Unknown)
     }
 
-    fn over(memory: Memory, dead_letters: DeadLetters<RecordingDestination>, hint: Hint) -> Self {
+    pub fn over(memory: Memory, dead_letters: DeadLetters<RecordingDestination>, hint: Hint) -> Self {
         let process = Process { pauses_max: usize::MAX, fraction: 1.0, ..Process::default() };
         let kept = match &dead_letters {
             DeadLetters::Destination(destination, _) => Arc::clone(&destination.kept),

@@ -82,7 +82,8 @@ pub(crate) struct ParkedDraft {
     pub(crate) reason: ParkReason,
     pub(crate) detail: String,
     pub(crate) attempts: i64,
-    /// With `version`, the message's place in the order that a guard enforces.
+    /// With `version`, the message's place in the order that a guard enforces. Without it, the aggregate whose later
+    /// messages wait for this one.
     pub(crate) aggregate: Option<String>,
     pub(crate) version: Option<i64>,
     pub(crate) delay_micros: i64,
@@ -183,7 +184,8 @@ impl DeadDraft {
 impl ParkedDraft {
     /// Fails if the consumer name, the business key or the aggregate is longer than its column.
     pub(crate) fn new(parked: &ParkDelivery<'_>) -> Result<Self, StoreError> {
-        let aggregate = parked.step.map(|(aggregate, _)| whole_aggregate(aggregate)).transpose()?;
+        let aggregate = parked.step.map(|(aggregate, _)| aggregate).or(parked.aggregate);
+        let aggregate = aggregate.map(whole_aggregate).transpose()?;
         Ok(Self {
             consumer: whole_consumer(parked.consumer)?,
             identity: MessageIdentity::new(parked.message, parked.business_key),
@@ -216,6 +218,7 @@ pub(crate) const fn reason_word(reason: ParkReason) -> &'static str {
         ParkReason::Gap => "GAP",
         ParkReason::Requeued => "REQUEUED",
         ParkReason::Held => "HELD",
+        ParkReason::Behind => "BEHIND",
     }
 }
 
@@ -225,6 +228,7 @@ pub(crate) fn reason_of(word: &str) -> ParkReason {
         "GAP" => ParkReason::Gap,
         "REQUEUED" => ParkReason::Requeued,
         "HELD" => ParkReason::Held,
+        "BEHIND" => ParkReason::Behind,
         _ => ParkReason::Retry,
     }
 }

@@ -52,6 +52,11 @@
     @printed("resolved_at") AS resolved_at,
     "resolution" AS resolution
 
+-- Whether a failed parked message holds back its aggregate: for a limited time, and then only while its retry is due.
+
+-- @define still_holds_back
+("parked_at" > @before(@now, :age) OR "due_at" <= @now)
+
 -- Whether a marker has a timestamp that can be compared, and whether it lacks one.
 
 -- @define is_dated(time)

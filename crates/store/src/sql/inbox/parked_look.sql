@@ -1,11 +1,13 @@
--- Purpose: polls for parked messages that are due, and for out-of-order (GAP) messages whose version is now next.
+-- Purpose: polls for parked messages that are due, and for out-of-order (GAP) messages whose version is now next. Also
+--   shows whether any message waits BEHIND another one.
 -- Locks: none, so that idle consumers block nothing.
 -- Index: (consumer_name, due_at), in order; the one on aggregates, then the primary key of "consign_progress".
 -- Guards: rows with a live lease are skipped. A GAP message whose own version was applied in the meantime is returned too; its
 --   transaction then finds it stale.
 (
     SELECT "id" AS id,
-        FALSE AS next
+        FALSE AS next,
+        FALSE AS behind
     FROM "consign_parked_delivery" @force_index("idx_due")
     WHERE "consumer_name" = :consumer
         AND "due_at" <= @now
@@ -16,16 +18,29 @@
 UNION ALL
 (
     SELECT parked."id" AS id,
-        TRUE AS next
+        TRUE AS next,
+        FALSE AS behind
     FROM "consign_parked_delivery" AS parked @force_index("idx_gap")
     @join_in_order "consign_progress" AS progress
         ON progress."consumer_name" = parked."consumer_name"
         AND progress."aggregate" = parked."aggregate"
     WHERE parked."consumer_name" = :consumer
         AND parked."aggregate" IS NOT NULL
+        AND parked."version" IS NOT NULL
         AND parked."reason" = 'GAP'
         AND progress."version" >= parked."version" - 1
         AND parked."due_at" > @now
         AND (parked."locked_until" IS NULL OR parked."locked_until" <= @now)
     LIMIT :limit
+)
+UNION ALL
+(
+    SELECT "id" AS id,
+        FALSE AS next,
+        TRUE AS behind
+    FROM "consign_parked_delivery" @force_index("idx_gap")
+    WHERE "consumer_name" = :consumer
+        AND "reason" = 'BEHIND'
+        AND "aggregate" IS NOT NULL
+    LIMIT 1
 );

@@ -23,6 +23,7 @@ on_every_database!(
     an_early_version_is_due_when_its_predecessor_was_applied,
     a_backlog_of_due_messages_leaves_room_for_the_next_version,
     one_consumers_messages_are_counted_up_to_the_limit,
+    a_failed_message_holds_the_order_for_a_limited_time_and_while_it_is_due,
     missing_tables_name_the_fix,
     invalid_headers_make_the_message_undecodable,
 );
@@ -47,6 +48,7 @@ pub fn parked(message: &Message) -> ParkDelivery<'_> {
         detail: "no such account",
         attempts: 3,
         step: None,
+        aggregate: None,
         delay: Duration::ZERO,
     }
 }
@@ -243,4 +245,22 @@ async fn one_consumers_messages_are_counted_up_to_the_limit(place: Place) {
     for (consumer, limit, count) in [("points-award", 9, 3), ("points-award", 2, 2), ("sms", 9, 0)] {
         assert_eq!(inbox.count_parked(consumer, limit).await, Ok(Some(count)));
     }
+}
+
+async fn a_failed_message_holds_the_order_for_a_limited_time_and_while_it_is_due(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    let [failed, behind] = ["failed", "behind"].map(message);
+    let waiting = |message| ParkDelivery { aggregate: Some("order:1"), delay: LEASE * 10, ..parked(message) };
+    inbox.park(&ParkDelivery { delay: Duration::ZERO, ..waiting(&failed) }).await.unwrap();
+    inbox.park(&ParkDelivery { reason: ParkReason::Behind, ..waiting(&behind) }).await.unwrap();
+    site.run("UPDATE consign_parked_delivery SET parked_at = '2020-01-01 00:00:00.000000'").await;
+
+    assert_eq!(only_due(&inbox).await.message.id, failed.id, "the failed message gets one more attempt");
+    inbox.park(&waiting(&failed)).await.unwrap();
+
+    let released = only_due(&inbox).await;
+    assert_eq!(released.message.id, behind.id);
+    assert!(inbox.unpark(released.id, &released.lease_token).await.unwrap());
+    assert_eq!(inbox.holders("points-award", &["order:1"]).await, Ok(Vec::new()));
 }

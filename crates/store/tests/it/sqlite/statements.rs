@@ -18,7 +18,8 @@ const MINIMAL: [(&str, &[&str]); 3] = [
     ),
 ];
 
-const MIGRATED: [(&str, &[&str]); 8] = [
+const MIGRATED: [(&str, &[&str]); 9] = [
+    ("parked_holders parked_in_turn", &["consign_parked_step", "!SCAN consign_parked_delivery"]),
     ("marker_page marker_purge", &["sqlite_autoindex_consumed_operation_1", NO_SORT]),
     ("parked_look", &["consign_parked_due", "consign_parked_step", "sqlite_autoindex_consign_progress_1"]),
     ("parked_look", &["!SCAN consign_parked_delivery"]),

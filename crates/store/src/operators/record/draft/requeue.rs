@@ -58,6 +58,7 @@ impl ParkedDraft {
             detail,
             attempts: 0,
             step: None,
+            aggregate: None,
             delay: Duration::ZERO,
         })
     }
