@@ -82,6 +82,12 @@ macro_rules! brokers {
             }
         }
 
+        impl std::ops::DerefMut for DestinationConfig {
+            fn deref_mut(&mut self) -> &mut Self::Target {
+                match self { $($(#[cfg(feature = $feature)])? Self::$variant(config) => &mut **config,)* }
+            }
+        }
+
         /// Each `type`, with what its consumers read.
         pub const TYPES: &[(&str, Reads)] = &[$(($name, Reads::$reads),)*];
 

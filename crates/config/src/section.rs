@@ -68,7 +68,7 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
 
     let with_url = raw.consumer.iter().filter(|it| it.push_to.as_deref().is_some_and(push::is_url));
     let url_consumers: Vec<String> = with_url.filter_map(|consumer| consumer.name.clone()).collect();
-    let (destinations, names) = read_destinations(checker, &mut raw, &relay.settings);
+    let (mut destinations, names) = read_destinations(checker, &mut raw, &relay.settings);
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let transaction = transaction::read_transaction(checker, raw.transaction.take(), &destinations, &names);
 
@@ -83,6 +83,7 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
     check_route_keys(checker, &raw, &destinations, &relay.settings);
     let routes = read_routes(checker, &mut raw, &policies, &context);
     let consumers = consumer::consumers(checker, raw.consumer, &context);
+    order::prefer_single_active(checker, &relay, &consumers, &mut destinations);
 
     let retries = broker_retries(&routes, &policies, &destinations);
     let horizon = Horizon::of(&relay.settings, retries, transaction.as_ref(), &inbox, &consumers);

@@ -405,8 +405,14 @@ impl<DB: Supported> Consign<DB> {
         let mut queues = Vec::new();
         if let Some(broker) = &broker {
             let stop = shutdown.clone();
-            let needs =
-                BrokerNeeds { subscriptions: &subscriptions, declares, relay: &options.settings, stop };
+            let keeps_order = !matches!(options.mode, RelayMode::Competing);
+            let needs = BrokerNeeds {
+                subscriptions: &subscriptions,
+                declares,
+                keeps_order,
+                relay: &options.settings,
+                stop,
+            };
             let opened = broker.open(needs).await?;
             let (broker_name, key) = broker.route();
             let destination = opened.destination(&name, clock).await?;

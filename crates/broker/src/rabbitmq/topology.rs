@@ -10,7 +10,7 @@ mod argument;
 mod bindings;
 mod broker;
 mod counter;
-mod default_dead_queue;
+mod defaults;
 mod delivery_limit;
 mod difference;
 mod exchange;

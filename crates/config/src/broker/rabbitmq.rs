@@ -169,9 +169,14 @@ fn read_queue(
     }
     let kind = checker.choice(&format!("{key}.type"), &raw.kind, &kinds);
 
+    let leaves_single_active_open = raw.single_active_consumer.is_none()
+        && !raw.arguments.contains_key("x-single-active-consumer")
+        && !raw.declared_elsewhere
+        && kind != Some(QueueKind::Stream);
     let mut queue = Queue {
         durable: raw.durable,
-        single_active_consumer: raw.single_active_consumer,
+        single_active_consumer: raw.single_active_consumer.unwrap_or_default(),
+        default_single_active: leaves_single_active_open.then_some(false),
         external: raw.declared_elsewhere,
         dead_letter_exchange: raw.dead_letter_exchange,
         dead_letter_key: raw.dead_letter_key,

@@ -6,8 +6,10 @@
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
 
+use crate::broker::Destinations;
+use crate::checker::Checker;
 use crate::parts::service::relay_options;
-use crate::{At, Config};
+use crate::{At, Config, ConsumerConfig, RelayConfig};
 
 /// How the relays keep the order of an aggregate's events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,4 +53,21 @@ pub fn findings(config: &Config) -> Vec<Finding> {
     let Some(promise) = OrderPromise::of(config) else { return Vec::new() };
     let destinations = config.destinations.iter();
     destinations.flat_map(|(name, it)| it.check_order(At { config, name }, promise)).collect()
+}
+
+/// Gives the new queues of consign's own consumers a single active consumer, unless the config gives up the order.
+pub fn prefer_single_active(
+    checker: &Checker<'_>,
+    relay: &RelayConfig,
+    consumers: &[ConsumerConfig],
+    destinations: &mut Destinations,
+) {
+    if checker.has("relay.mode") && !relay.exclusive && relay.settings.order == Order::Competing {
+        return;
+    }
+    for consumer in consumers.iter().filter(|consumer| !consumer.is_external()) {
+        if let Some(source) = destinations.get_mut(&consumer.source) {
+            source.prefer_single_active(&consumer.queue);
+        }
+    }
 }

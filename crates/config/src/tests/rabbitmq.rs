@@ -234,3 +234,27 @@ fn only_an_external_consumer_reads_messages_with_lean_properties() {
     assert!(error.contains("consumer[0].source: has lean_properties"), "{error}");
     config("external = true").unwrap();
 }
+
+#[test]
+fn the_new_queue_of_an_own_consumer_keeps_the_order_unless_the_config_gives_it_up() {
+    let default_of = |relay: &str, queue: &str, consumer: &str| {
+        let text = format!(
+            r#"store.url = "postgres://app@db.example/shop"
+            {relay}
+            destination.points = {{ type = "rabbitmq", url = "amqp://mq.example", queue = [{{ name = "billing" {queue} }}] }}
+            [[consumer]]
+            name = "billing"
+            source = "points"
+            queue = "billing"
+            {consumer}"#
+        );
+        points_broker(&read(&text).unwrap()).topology.queues[0].default_single_active
+    };
+    let own = "statements = \"none\"";
+
+    assert_eq!(default_of("", "", own), Some(true));
+    assert_eq!(default_of("relay.mode = \"ordered\"", "", own), Some(true));
+    assert_eq!(default_of("relay.mode = \"competing\"", "", own), Some(false));
+    assert_eq!(default_of("", ", single_active_consumer = false", own), None);
+    assert_eq!(default_of("", "", "external = true"), Some(false));
+}

@@ -94,12 +94,11 @@ impl AnyBroker {
         Ok(match self {
             #[cfg(feature = "rabbitmq")]
             Self::RabbitMq(options) => {
-                let mut declared = options.topology.queues.iter();
                 let options = rabbitmq::SourceOptions {
                     connect: options.connect.clone(),
                     queue: queue.into(),
                     prefetch,
-                    is_single_active: declared.any(|it| it.name == queue && it.single_active_consumer),
+                    is_single_active: options.topology.is_single_active(queue, &options.connect).await,
                 };
                 AnySource::RabbitMq(Box::new(RabbitMqSource::new(options).holding(held_bytes)))
             }

@@ -70,6 +70,8 @@ pub(super) struct BrokerNeeds<'a> {
     pub subscriptions: &'a Subscriptions,
     /// Whether to create the topology on a server, and to wait for the server.
     pub declares: bool,
+    /// False in competing mode, which gives up the order.
+    pub keeps_order: bool,
     pub relay: &'a RelaySettings,
     pub stop: Shutdown,
 }
@@ -115,7 +117,7 @@ impl ChosenBroker {
                 let connect = url.parse().map_err(StartError::BrokerUrl)?;
                 let mut options = rabbitmq::DestinationOptions::new(connect, exchange);
                 if needs.declares {
-                    options.topology = topology(exchange, needs.subscriptions);
+                    options.topology = topology(exchange, needs.subscriptions, needs.keeps_order);
                     let is_unavailable =
                         |error: &TopologyError| matches!(error, TopologyError::Unavailable(_));
                     let declaring =
@@ -150,9 +152,12 @@ impl ChosenBroker {
 
 /// Returns a topic exchange and one quorum queue per consumer, bound to the consumer's event types.
 #[cfg(feature = "rabbitmq")]
-fn topology(exchange: &str, subscriptions: &Subscriptions) -> Topology {
+fn topology(exchange: &str, subscriptions: &Subscriptions, keeps_order: bool) -> Topology {
     let queues = subscriptions.iter().map(|(_, subscription)| {
-        let queue = Queue::durable(&subscription.queue, QueueKind::Quorum);
+        let queue = Queue {
+            default_single_active: Some(keeps_order),
+            ..Queue::durable(&subscription.queue, QueueKind::Quorum)
+        };
         subscription.event_types.iter().fold(queue, |queue, event_type| queue.bound_to(exchange, event_type))
     });
     Topology { exchanges: vec![Exchange::durable(exchange, ExchangeKind::Topic)], queues: queues.collect() }

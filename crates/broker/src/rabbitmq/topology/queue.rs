@@ -103,7 +103,7 @@ pub struct Queue {
     pub headers_bindings: Vec<HeadersBinding>,
     /// The exchange for rejected, expired and over-limit messages. `""` means the default exchange.
     pub dead_letter_exchange: Option<String>,
-    /// The dead-letter queue that this queue gets if it does not exist yet. See `default_dead_queue.rs`.
+    /// The dead-letter queue that this queue gets if it does not exist yet. See `defaults.rs`.
     pub default_dead_queue: Option<String>,
     /// The routing key of dead letters. `None` keeps each message's own key.
     pub dead_letter_key: Option<String>,
@@ -111,6 +111,8 @@ pub struct Queue {
     pub dead_letter_strategy: Option<DeadLetterStrategy>,
     /// Whether only one consumer at a time receives messages, with failover. Not supported by streams.
     pub single_active_consumer: bool,
+    /// If `single_active_consumer` is not stated, its value for a queue that does not exist yet. See `defaults.rs`.
+    pub default_single_active: Option<bool>,
     /// The maximum number of requeues in a quorum queue. -1 means no limit, on every broker version.
     pub delivery_limit: Option<i64>,
     /// Maximum number of ready messages.
@@ -146,6 +148,7 @@ impl Queue {
             dead_letter_key: None,
             dead_letter_strategy: None,
             single_active_consumer: false,
+            default_single_active: None,
             delivery_limit: None,
             max_length: None,
             max_length_bytes: None,

@@ -269,3 +269,38 @@ async fn the_depth_of_an_inaccessible_queue_is_an_error() {
 
     assert!(is_queue_denied(&error) && error.to_string().contains("RESOURCE_LOCKED"), "{error}");
 }
+
+/// A queue keeps the form that it was created with, whichever default a later definition has.
+#[tokio::test]
+#[ignore = "needs RabbitMQ"]
+async fn only_a_new_queue_gets_a_single_active_consumer_to_keep_the_order() {
+    for server in Server::before_4_3() {
+        let connect = server.connect();
+        for (first_default, has_dead_queue) in [(true, true), (false, true), (true, false), (false, false)] {
+            let name = unique("single-active");
+            let defined = |default| {
+                topology_of(Queue {
+                    default_single_active: Some(default),
+                    ..Queue::durable(&name, QueueKind::Quorum)
+                })
+            };
+            let first = defined(first_default);
+            if has_dead_queue { first.with_default_dead_queues() } else { first }
+                .apply(&connect)
+                .await
+                .unwrap();
+
+            let later = defined(!first_default).with_default_dead_queues();
+            let applied = later.apply(&connect).await;
+            let findings = later.check(&connect).await;
+            let is_single_active =
+                defined(true).with_default_dead_queues().is_single_active(&name, &connect).await;
+
+            for queue in [name.clone(), format!("{name}-dead")] {
+                server.channel().await.queue_delete(&queue, false, false).await.unwrap();
+            }
+            assert_eq!((applied, is_single_active), (Ok(()), first_default), "{server:?}");
+            assert!(findings.iter().all(|finding| finding.code != "queue-differs"), "{findings:#?}");
+        }
+    }
+}

@@ -106,6 +106,11 @@ impl RabbitMqClient {
         delivery.body.to_vec()
     }
 
+    /// Deletes all waiting messages of a queue.
+    pub async fn purge(&self, queue: &str) {
+        self.0.open_channel().await.unwrap().queue_purge(queue).await.unwrap();
+    }
+
     /// Removes and returns all messages of a queue.
     pub async fn take_all(&self, queue: &str) -> Vec<ReceivedMessage> {
         let mut all = Vec::new();

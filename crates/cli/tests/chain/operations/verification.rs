@@ -130,7 +130,7 @@ async fn purge_queue(deployment: &Deployment) {
     if matches!(deployment.broker, Broker::Embedded) {
         deployment.embedded_queue().run("DELETE FROM consign_queue_message").await;
     } else {
-        RabbitMqClient::open(deployment.broker).await.take_all(&deployment.queue_name("points")).await;
+        RabbitMqClient::open(deployment.broker).await.purge(&deployment.queue_name("points")).await;
     }
 }
 

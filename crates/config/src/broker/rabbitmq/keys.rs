@@ -79,7 +79,9 @@ sections! {
         /// Quorum queues: `"at-most-once"`, or `"at-least-once"`, which needs `overflow = "reject-publish"`.
         pub dead_letter_strategy: Option<String>,
         /// Deliver to one consumer at a time, in order, and fail over to the next. Not for streams.
-        pub single_active_consumer: bool,
+        /// Default for a new queue: `true` if one of this config's own consumers reads it, unless `relay.mode` is set to
+        /// `"competing"`.
+        pub single_active_consumer: Option<bool>,
         /// Quorum queues: the number of redeliveries after which RabbitMQ drops or dead-letters a message.
         /// `-1` means no limit, on every RabbitMQ version.
         pub delivery_limit: Option<i64>,

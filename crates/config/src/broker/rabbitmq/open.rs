@@ -93,6 +93,10 @@ impl BrokerConfig for RabbitMqConfig {
             && queues.iter().all(|it| it.name != queue)
     }
 
+    fn prefer_single_active(&mut self, queue: &str) {
+        self.topology.prefer_single_active(queue);
+    }
+
     fn keeps_returned_messages(&self, queue: &str) -> bool {
         let declared = self.topology.queues.iter().find(|declared| declared.name == queue);
         // A quorum queue counts each return towards its delivery limit, and -1 means no limit. The settings of an

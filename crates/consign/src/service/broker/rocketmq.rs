@@ -24,7 +24,7 @@ pub async fn open(
     topic: &str,
     needs: BrokerNeeds<'_>,
 ) -> Result<AnyBroker, OpenError> {
-    let BrokerNeeds { subscriptions, declares, relay, stop } = needs;
+    let BrokerNeeds { subscriptions, declares, relay, stop, .. } = needs;
     let ordered = relay.order != Order::Competing;
     let connect: Options = url.parse().map_err(OpenError::new)?;
     let admin = name_servers.map(AdminOptions::new).transpose().map_err(OpenError::new)?.map(|options| {
