@@ -260,13 +260,14 @@ async fn status_names_the_event_that_blocks_an_aggregate_and_the_command_that_en
     let run = |arguments: &[&str]| run_with_variables(arguments, config, &environment);
     run(&["migrate"]).assert_success();
     run(&["topology", "apply"]).assert_success();
-    for (id, order) in [("reminder", 1), ("failed", 1), ("paid", 1), ("dead", 2), ("shipped", 2)] {
-        deployment.insert_payment(id, order, 7, 1).await;
+    for id in ["reminder", "failed", "paid", "dead", "shipped"] {
+        deployment.insert_payment(id, 1, 7, 1).await;
     }
     deployment
         .run(
             "UPDATE outbox_event SET available_at = '2099-01-01 00:00:00.000000' WHERE event_id IN ('reminder', 'failed');
              UPDATE outbox_event SET attempts = 1, last_outcome = 'retry', last_error = 'nack' WHERE event_id = 'failed';
+             UPDATE outbox_event SET aggregate_id = '2' WHERE event_id IN ('dead', 'shipped');
              UPDATE outbox_event SET status = 'DEAD' WHERE event_id = 'dead'",
         )
         .await;
@@ -277,7 +278,7 @@ async fn status_names_the_event_that_blocks_an_aggregate_and_the_command_that_en
         "\"dead\" holds back 1 later event",
         "$ consign dead requeue outbox:dead",
     ];
-    run(&["status"]).assert_stdout(0, &shown);
+    run(&["status"]).unwrapped().assert_stdout(0, &shown);
     run(&["status", "--details"]).assert_stdout(0, &["outbox:failed", "outbox:dead"]);
     let status = run(&["status", "--json"]).json();
     for (list, id) in [("delayed", "failed"), ("blocked", "dead")] {
