@@ -61,6 +61,20 @@ async fn the_classic_tables_run_unmigrated_with_a_stated_mode() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_dead_letter_of_competing_mode_blocks_nothing_in_the_default_mode() {
+    let deployment = without_index(Database::Sqlite).await;
+    deployment.insert_event("dead", "Step", "{}").await;
+    deployment.run("UPDATE outbox_event SET status = 'DEAD'").await;
+    deployment.insert_event("next", "Step", "{}").await;
+    deployment.run("UPDATE outbox_event SET aggregate_id = 'order'").await;
+    run_command(&["migrate"], &deployment.config).assert_success();
+
+    let _relay = Child::start("relay", &deployment.config, &[]);
+
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn pushes_beside_a_broker_start_only_with_a_stated_mode() {
     let deployment = without_index(Database::Sqlite).await;
     let config = &deployment.config;

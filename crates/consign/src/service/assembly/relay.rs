@@ -24,7 +24,7 @@ use futures_util::future::join_all;
 use tokio::sync::watch;
 
 use super::tasks::{Ended, Service, TaskKind};
-use super::{Monitor, RelayMode, RelayOptions};
+use super::{ModeOrigin, Monitor, RelayMode, RelayOptions};
 use crate::adapters::AnyDestination;
 use crate::clock::ProcessClock;
 use crate::group::{RelayGroup, RelayMember, shard_subject};
@@ -107,7 +107,7 @@ impl<B: Backend> RelaySpec<B> {
         }
         set_makes_calls(self.outbox.table(), self.destinations.values().any(|it| it.is_http()));
 
-        self.outbox.record_start(false);
+        self.outbox.record_start(self.options.mode_origin == ModeOrigin::Default);
         self.start_purge(service, shutdown.clone());
         #[cfg(feature = "postgres")]
         self.start_listening(service, shutdown.clone());
