@@ -244,14 +244,21 @@ async fn dropping_the_future_of_next_loses_no_message() {
     let mut dropped = 0;
 
     while seen < 50 {
-        match tokio::time::timeout(Duration::from_micros(50), source.next()).await {
-            Ok(delivery) => {
+        // Poll once, because a timer can be slower than a claim.
+        let polled = tokio::select! {
+            biased;
+            delivery = source.next() => Some(delivery),
+            () = std::future::ready(()) => None,
+        };
+        tokio::task::yield_now().await;
+        match polled {
+            Some(delivery) => {
                 let delivery = delivery.expect("the source is not stopped");
                 assert_eq!(delivery.message.delivery_count, 1);
                 ack(delivery).await.unwrap();
                 seen += 1;
             }
-            Err(_) => dropped += 1,
+            None => dropped += 1,
         }
     }
 

@@ -116,6 +116,8 @@ async fn status_shows_the_wait_for_the_order_and_a_requeue_names_the_later_event
     deployment.insert_event_of(1, "e-2", "OrderPaid", r#"{"orderId":2,"userId":7,"amount":5}"#).await;
     deployment.until(WAIT_LIMIT, &parked("BEHIND"), 1).await;
 
+    // A short wait is no problem.
+    deployment.run("UPDATE consign_parked_delivery SET parked_at = {long_ago} WHERE reason = 'BEHIND'").await;
     let status = run_command(&["status"], &deployment.config).unwrapped();
     assert_contains(&status.stdout, &["becomes a dead letter, for about 15 minutes at most"]);
     assert_eq!(deployment.points(7).await, 0);
