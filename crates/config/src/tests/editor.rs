@@ -34,5 +34,6 @@ fn the_schema_accepts_the_examples_and_rejects_unknown_keys_and_wrong_types() {
     }
     let mode = &schema["properties"]["relay"]["properties"]["mode"];
     assert_eq!(mode["anyOf"][0]["enum"], serde_json::json!(["competing", "exclusive", "ordered"]));
-    assert!(mode["default"] == "competing" && mode["description"].is_string());
+    assert!(mode["description"].is_string());
+    assert_eq!(schema["properties"]["relay"]["properties"]["on_dead"]["default"], "block");
 }

@@ -250,7 +250,7 @@ fn the_new_queue_of_an_own_consumer_keeps_the_order_unless_the_config_gives_it_u
         );
         points_broker(&read(&text).unwrap()).topology.queues[0].default_single_active
     };
-    let own = "statements = \"none\"";
+    let own = "key = '{event_id}'\ncompare = []\nstatements = 'none'";
 
     assert_eq!(default_of("", "", own), Some(true));
     assert_eq!(default_of("relay.mode = \"ordered\"", "", own), Some(true));

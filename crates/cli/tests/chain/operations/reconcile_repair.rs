@@ -92,7 +92,7 @@ async fn an_overtaken_event_is_held_back_and_the_newest_are_sent_in_order(deploy
         deployment.insert_payment(&format!("e-{price}"), price, 7, 0).await;
     }
     // With equal timestamps, only the column `sequence` shows the order.
-    deployment.run("UPDATE outbox_event SET created_at = {now}; UPDATE outbox_event SET status = 'SENT' WHERE event_id <> 'e-8'").await;
+    deployment.run("UPDATE outbox_event SET aggregate_id = 1, created_at = {now}; UPDATE outbox_event SET status = 'SENT' WHERE event_id <> 'e-8'").await;
     deliver(&deployment, 1).await;
 
     let planned = repair(&deployment, "");

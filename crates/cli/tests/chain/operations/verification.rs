@@ -345,6 +345,7 @@ async fn accepted_pushes_without_markers_are_missing_after_the_processing_time_a
     let run = Child::start("run", &deployment.config, &[]);
     until(&deployment, |line| line["missing"] == 11).await;
     // The events have one aggregate, and the relay alone would push them all at once.
+    deployment.run("UPDATE outbox_event SET aggregate_id = 1").await;
     let before = handler.ids().len();
     reconcile(&deployment, "--reported --repair --yes", 3);
     pay(&deployment, []).await;
