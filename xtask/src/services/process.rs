@@ -196,10 +196,9 @@ mod tests {
     fn pause_stops_the_child_of_a_shell_and_kill_ends_both() {
         let mut shell = Command::new("sh").args(["-c", "sleep 600; true"]).process_group(0).spawn().unwrap();
         let leader = Leader::of(shell.id()).unwrap();
-        assert!(
-            until(Duration::from_mins(1), || leader.family().len() == 2),
-            "the shell did not start its child"
-        );
+        // Between vfork and the child's exec, the shell is in the state D, in which it cannot be suspended.
+        let both_sleep = || leader.family().iter().map(|entry| entry.state).eq(['S', 'S']);
+        assert!(until(Duration::from_mins(1), both_sleep), "the shell did not start its child");
 
         leader.signal_all(Signal::STOP).unwrap();
         assert!(until(Duration::from_mins(1), || leader.is_paused()), "the processes were not suspended");
