@@ -65,7 +65,7 @@ async fn pauses_hold_in_two_processes_and_after_a_restart(deployment: Deployment
         deployment.insert_payment(&format!("e-{order}"), order, 7, 1).await;
     }
     deployment.insert_event("other", "Other", "{}").await;
-    deployment.run("UPDATE outbox_event SET aggregate_id = 2 WHERE event_id = 'other'").await;
+    deployment.run("UPDATE outbox_event SET aggregate_id = 6 WHERE event_id IN ('e-3', 'e-4', 'e-5')").await;
     let program = start();
 
     deployment.until(WAIT_LIMIT, &format!("{SENT} AND event_id = 'other'"), 1).await;
