@@ -276,6 +276,7 @@ async fn the_copy_trigger_makes_the_same_messages_as_the_relay() {
 
         deployment.run(&run_command(&["migrate", "--print", "--copy-trigger"], config).stdout).await;
         deployment.replace_in_config(&format!("[outbox.append_only]\n{keys}\ntable = \"outboxevent\""), "");
+        run_command(&["migrate"], config).assert_success();
 
         assert_eq!(publish().await, direct, "{database:?}");
         let dated = "SELECT COUNT(*) FROM r2$$b WHERE created_at = '2026-03-01 08:00:00.5'";
