@@ -69,20 +69,17 @@ async fn pauses_hold_in_two_processes_and_after_a_restart(deployment: Deployment
     let program = start();
 
     deployment.until(WAIT_LIMIT, &format!("{SENT} AND event_id = 'other'"), 1).await;
-    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0 AND last_error IS NOT NULL", 3)
-    .await;
+    // A leader leaves the paused rows in their place. The other modes postpone them.
+    let postpones = mode != "exclusive";
+    let waiting = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0";
+    let marked = format!("{waiting} AND last_error IS NOT NULL");
+    deployment.until(WAIT_LIMIT, &marked, if postpones { 3 } else { 0 }).await;
     // In ordered mode, a claim postpones this event without marking it.
     deployment.insert_payment("e-6", 6, 7, 1).await;
-    deployment
-        .until(
-            WAIT_LIMIT,
-            &format!(
-                "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND available_at > {}",
-                deployment.now()
-            ),
-            4,
-        )
-        .await;
+    if postpones {
+        deployment.until(WAIT_LIMIT, &format!("{waiting} AND available_at > {}", deployment.now()), 4).await;
+        assert!(run_json(&["retry", "e-3"], &deployment.config, 1).to_string().contains("consign resume"));
+    }
     let client = Client::of(&program).await;
     client.until("/", "points-award · paused by").await;
     client.until("/", "main · paused by").await;
@@ -92,7 +89,6 @@ async fn pauses_hold_in_two_processes_and_after_a_restart(deployment: Deployment
     client.until("/readyz", "ready").await;
     let status = run_json(&["status"], &deployment.config, 0);
     assert_contains(&status["pauses"].to_string(), &["main", "points-award", "mei", "T-1"]);
-    assert!(run_json(&["retry", "e-3"], &deployment.config, 1).to_string().contains("consign resume"));
     assert_eq!((deployment.number(SENT).await, deployment.number(APPLIED).await), (3, 1));
 
     run_json(&["resume", "--destination", "main"], &deployment.config, 0);

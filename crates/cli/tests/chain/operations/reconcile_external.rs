@@ -186,7 +186,7 @@ async fn a_record_of_a_compacted_topic_is_superseded_by_a_later_one_that_was_app
     }
     deployment
         .run(&format!(
-            "UPDATE outbox_event SET status = 'SENT'; UPDATE outbox_event SET aggregate_id = 2 WHERE event_id = 'e-2';
+            "UPDATE outbox_event SET status = 'SENT'; UPDATE outbox_event SET aggregate_id = 1 WHERE event_id <> 'e-2';
              INSERT INTO consumed_operation (consumer_name, business_key, event_id, user_id, amount)
              VALUES ('{name}', 'order:3:paid', 'e-3', 7, 10)"
         ))
