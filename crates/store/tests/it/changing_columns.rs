@@ -105,7 +105,11 @@ mod on_update {
 
             assert!(claim(&outbox, 4).await.claims.is_empty(), "later events must wait for the first");
             site.update("available_at = NOW(6), created_at = created_at").await;
-            assert_eq!(ids(&claim(&outbox, 4).await), ["1", "2", "3", "4"]);
+            // An event that has failed is claimed without its followers.
+            let mut retried = claim(&outbox, 4).await;
+            assert_eq!(ids(&retried), ["1"]);
+            settle(&outbox, vec![sent(retried.claims.remove(0))]).await;
+            assert_eq!(ids(&claim(&outbox, 4).await), ["2", "3", "4"]);
         }
     }
 
