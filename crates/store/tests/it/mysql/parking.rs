@@ -38,7 +38,11 @@ async fn due_deliveries_are_found_by_their_index(server: Server) {
     let statements = bench.outbox().statements(inbox.mapping(), &[]).await.unwrap();
     for (name, values, keys) in [
         ("parked_select", &["'points-award'", "10"][..], &["idx_due"][..]),
-        ("parked_look", &["'points-award'", "'points-award'", "10"], &["idx_due", "idx_gap", "PRIMARY"]),
+        (
+            "parked_look",
+            &["'points-award'", "'points-award'", "10", "'points-award'"],
+            &["idx_due", "idx_gap", "PRIMARY", "idx_gap"],
+        ),
     ] {
         let mut plan = explain(&bench, &statements[name].sql, values).await;
         plan.retain(|step| !plan_cell(step, "table").starts_with('<'));
