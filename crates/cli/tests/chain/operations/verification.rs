@@ -337,7 +337,10 @@ async fn accepted_pushes_without_markers_are_missing_after_the_processing_time_a
     let run = Child::start("run", &deployment.config, &[]);
     until_idle(&deployment).await;
 
-    pay(&deployment, 1..=12).await;
+    for order in 1..=12 {
+        deployment.insert_event_of(1, &format!("e-{order}"), "OrderPaid", "{}").await;
+    }
+    pay(&deployment, []).await;
 
     assert_eq!(after_rounds(&deployment, ROUNDS_FOR_A_VERDICT).await["waiting"], 11);
     drain(run).await;
@@ -345,7 +348,6 @@ async fn accepted_pushes_without_markers_are_missing_after_the_processing_time_a
     let run = Child::start("run", &deployment.config, &[]);
     until(&deployment, |line| line["missing"] == 11).await;
     // The events have one aggregate, and the relay alone would push them all at once.
-    deployment.run("UPDATE outbox_event SET aggregate_id = 1").await;
     let before = handler.ids().len();
     reconcile(&deployment, "--reported --repair --yes", 3);
     pay(&deployment, []).await;
