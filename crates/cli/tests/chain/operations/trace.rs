@@ -254,7 +254,11 @@ async fn purged_or_undated_evidence_is_unknown_with_a_reason(deployment: Deploym
     assert_eq!(unlogged.reasons(), ["attempts_gone", OTHERS]);
     for (traced, reason) in [(compared, "other_comparison"), (old, "marker_gone")] {
         assert_eq!((traced.code, traced.facts()[2].as_str()), (3, "effect unknown"), "{reason}");
-        assert_eq!(traced.reasons(), ["attempts_gone", OTHERS, reason]);
+        // Without a marker, the message may also be in the dead-letter queue that a RabbitMQ queue gets.
+        let has_dead_queue = !matches!(deployment.broker, Broker::Embedded);
+        let mut reasons = vec!["attempts_gone", OTHERS, reason];
+        reasons.extend((has_dead_queue && reason == "marker_gone").then_some("dead_letter_queue"));
+        assert_eq!(traced.reasons(), reasons);
     }
 }
 
