@@ -43,7 +43,7 @@ use summary::Summary;
 
 /// Longer than the deadlines inside the tests, whose failures say what the test was waiting for.
 const TEST_TIMEOUT: Duration = Duration::from_mins(10);
-/// The timeout of each pytest suite, and that of the torture.
+/// The timeout of each part of a pytest suite, and that of the torture.
 const SUITE_TIMEOUT: Duration = Duration::from_mins(30);
 /// With `--full`, the suites have more variants, and share the machine with more tests. On two cores, that of the clients
 /// can then need more than an hour.
@@ -328,10 +328,12 @@ fn run_tests(
     let mut outage_jobs = Vec::new();
     let suite_timeout = if options.full { FULL_SUITE_TIMEOUT } else { SUITE_TIMEOUT };
     for suite in pytest::selected(options) {
-        let mut command = suite.on_servers()?;
-        command.envs(&servers.variables);
         let jobs = if suite.runs_first() { &mut early_jobs } else { &mut shared_jobs };
-        jobs.push(Job::new(suite.step.name(), "pytest", command, suite_timeout));
+        for &part in pytest::parts(suite.step) {
+            let mut command = suite.on_servers(part)?;
+            command.envs(&servers.variables);
+            jobs.push(Job::new(suite.step.name(), part.name, command, suite_timeout));
+        }
     }
     for test in tests {
         let mut command = test.binary.command();

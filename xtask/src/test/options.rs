@@ -94,7 +94,8 @@ impl Step {
         match self {
             Self::Test | Self::Lint => None,
             Self::Clients | Self::Examples | Self::Frameworks => {
-                Some([format!("{name}: build and lint"), format!("{name} pytest")].into())
+                let parts = super::pytest::parts(self).iter().map(|part| format!("{name} {}", part.name));
+                Some(parts.chain([format!("{name}: build and lint")]).collect())
             }
             _ => Some([name.into()].into()),
         }
@@ -103,7 +104,8 @@ impl Step {
     /// Returns the step that a saved result belongs to: `clients` for `clients pytest` and `clients: build and lint`.
     /// Returns `None` for Rust tests, which are repeated one by one.
     pub fn of_result(id: &str) -> Option<Self> {
-        let name = id.split_once(": ").map_or(id.trim_end_matches(" pytest"), |(name, _)| name);
+        let separator = if id.ends_with(" pytest") { " " } else { ": " };
+        let name = id.split_once(separator).map_or(id, |(name, _)| name);
         Self::ALL.into_iter().find(|&step| step != Self::Test && step.name() == name)
     }
 
@@ -243,7 +245,7 @@ mod tests {
 
     #[test]
     fn failures_select_their_steps_and_tests_at_the_size_at_which_they_failed() {
-        let ids = ["clients pytest", "examples: build and lint", "sim runs seeds::all", "torture"];
+        let ids = ["clients workers pytest", "examples: build and lint", "sim runs seeds::all", "torture"];
         let mut options = Options::parse(&["--failed"]).unwrap();
 
         options.select_failures(Failures { ids: ids.map(String::from).into(), is_full: true });

@@ -28,6 +28,27 @@ const SUITES: [Suite; 3] = [
     Suite { step: Step::Frameworks, build_step: "frameworks: build and lint", folder: "examples/frameworks" },
 ];
 
+/// Tests of a suite that one process of pytest runs.
+#[derive(Clone, Copy, Debug)]
+pub struct Part {
+    /// Ends in `pytest`.
+    pub name: &'static str,
+    arguments: &'static [&'static str],
+}
+
+/// Returns the parts of a step's suite, which run side by side. One process would need as long for the clients as all other
+/// tests need together, and would reach its timeout on a slow machine.
+pub fn parts(step: Step) -> &'static [Part] {
+    if step == Step::Clients {
+        &[
+            Part { name: "pytest", arguments: &["-k", "not test_worker.py"] },
+            Part { name: "workers pytest", arguments: &["-k", "test_worker.py"] },
+        ]
+    } else {
+        &[Part { name: "pytest", arguments: &[] }]
+    }
+}
+
 pub fn selected(options: &Options) -> impl Iterator<Item = Suite> {
     SUITES.into_iter().filter(|suite| options.includes(suite.step))
 }
@@ -71,13 +92,13 @@ impl Suite {
         services
     }
 
-    pub fn on_servers(self) -> Result<Command> {
+    pub fn on_servers(self, part: Part) -> Result<Command> {
         let binary = match given_binary() {
             Some(path) => std::path::absolute(path)?,
             None => build::programs_folder()?.join("consign"),
         };
         let mut command = self.command("servers");
-        command.env(BINARY, binary);
+        command.args(part.arguments).env(BINARY, binary);
         Ok(command)
     }
 
