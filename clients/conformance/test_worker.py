@@ -237,13 +237,13 @@ def test_workers_share_the_work_and_a_killed_one_loses_nothing(site: Site) -> No
     assert sorted(site.effects()) == sorted(jobs)
 
 
-def test_first_competing_worker_leaves_a_part_of_the_backlog_to_the_second(site: Site) -> None:
+def test_first_worker_leaves_a_part_of_the_backlog_to_the_second(site: Site) -> None:
     for _ in range(100):
         site.emit(**site.held)
-    first = site.start(ordered=False, concurrency=2, timeout_seconds=PATIENT)
+    first = site.start(concurrency=2, timeout_seconds=PATIENT)
     site.until_started(2)
 
-    second = site.start(ordered=False, concurrency=2, timeout_seconds=PATIENT)
+    second = site.start(concurrency=2, timeout_seconds=PATIENT)
 
     site.until_started(4)
     assert Counter(site.starts()) == {first.process.pid: 2, second.process.pid: 2}

@@ -22,15 +22,11 @@ export function renderConfig(
   const timeout = wholeSeconds(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
   const concurrency = options.concurrency ?? DEFAULT_CONCURRENCY;
   const heldRows = Math.max(HELD_ROWS_MIN, HELD_ROWS_PER_HANDLER * concurrency);
-  const competing = {
-    mode: "competing",
-    sweep_delay_seconds: 0,
-    held_rows: heldRows < USUAL_HELD_ROWS ? heldRows : undefined,
-  };
   // Without the option, consign chooses ordered mode, and refuses a table that lacks its index.
-  const ordered = { mode: options.ordered ? "ordered" : undefined };
-  // In ordered mode, the workers divide the aggregates instead of holding few rows.
-  const sharing = options.ordered === false ? competing : ordered;
+  const mode =
+    options.ordered === false
+      ? { mode: "competing", sweep_delay_seconds: 0 }
+      : { mode: options.ordered ? "ordered" : undefined };
 
   return [
     section("[store]", {
@@ -40,7 +36,8 @@ export function renderConfig(
     }),
     section("[[outbox]]", { table: "outbox_event", retention_days: options.retentionDays }),
     section("[relay]", {
-      ...sharing,
+      ...mode,
+      held_rows: heldRows < USUAL_HELD_ROWS ? heldRows : undefined,
       publish_deadline_seconds: timeout,
       lease_seconds: timeout + LEASE_MARGIN_SECONDS,
       drain_seconds: timeout + DRAIN_MARGIN_SECONDS,

@@ -32,8 +32,7 @@ def write_config(name: str, invocation: Invocation, store: Store, endpoint: str)
         "[relay]": {
             "mode": None if stated is None else "ordered" if ordered else "competing",
             "sweep_delay_seconds": None if ordered else 0,
-            # In ordered mode, the workers divide the aggregates instead.
-            "held_rows": None if ordered or held_rows >= _USUAL_HELD_ROWS else held_rows,
+            "held_rows": held_rows if held_rows < _USUAL_HELD_ROWS else None,
             "publish_deadline_seconds": timeout,
             "lease_seconds": timeout + _LEASE_MARGIN_SECONDS,
             "drain_seconds": timeout + _DRAIN_MARGIN_SECONDS,
