@@ -50,7 +50,11 @@ pub async fn check(outbox: &Outbox, id: &EventId) -> anyhow::Result<()> {
         {
             bail!("the event waits for its paused destination: run `consign resume`")
         }
-        "NEW" => bail!("the event is already due, or its producer has scheduled it for later"),
+        // A leader leaves the rows of a paused destination unchanged.
+        "NEW" => bail!(
+            "the event is already due, or its producer has scheduled it for later; if its destination is paused, run \
+             `consign resume`"
+        ),
         "DEAD" => bail!("the event is DEAD: use `consign dead requeue`"),
         status => bail!("the event is {status}, so it does not wait for a retry"),
     }

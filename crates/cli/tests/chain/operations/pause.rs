@@ -73,18 +73,21 @@ async fn pauses_hold_in_two_processes_and_after_a_restart(deployment: Deployment
     let postpones = mode != "exclusive";
     let waiting = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0";
     let marked = format!("{waiting} AND last_error IS NOT NULL");
-    deployment.until(WAIT_LIMIT, &marked, if postpones { 3 } else { 0 }).await;
+    if postpones {
+        deployment.until(WAIT_LIMIT, &marked, 3).await;
+    }
     // In ordered mode, a claim postpones this event without marking it.
     deployment.insert_payment("e-6", 6, 7, 1).await;
     if postpones {
         deployment.until(WAIT_LIMIT, &format!("{waiting} AND available_at > {}", deployment.now()), 4).await;
-        assert!(run_json(&["retry", "e-3"], &deployment.config, 1).to_string().contains("consign resume"));
     }
+    assert!(run_json(&["retry", "e-3"], &deployment.config, 1).to_string().contains("consign resume"));
     let client = Client::of(&program).await;
     client.until("/", "points-award · paused by").await;
     client.until("/", "main · paused by").await;
     if mode == "exclusive" {
         client.until("/metrics", "consign_queue_consumers{consumer=\"points-award\"} 0").await;
+        assert_eq!((deployment.number(waiting).await, deployment.number(&marked).await), (4, 0));
     }
     client.until("/readyz", "ready").await;
     let status = run_json(&["status"], &deployment.config, 0);
