@@ -25,6 +25,8 @@ pub struct ConnectionUrl {
     /// The database or virtual host; `None` if the URL has no path.
     pub path: Option<String>,
     pub query: Vec<(String, String)>,
+    /// Whether a name in the query may be the rest of a password that has an unencoded `?` or `&`.
+    pub may_spill_password: bool,
 }
 
 /// Why a URL is invalid. It holds no part of the URL, since any part of a malformed URL may be the password.
@@ -118,7 +120,11 @@ impl ConnectionUrl {
             [address] => address.clone(),
             _ => return Err(InvalidUrl::Host),
         };
+        let has_at = parts.query.iter().any(|(name, value)| name.contains('@') || value.contains('@'));
+        let continues_after_password =
+            parts.query.iter().rev().skip(1).any(|(name, _)| name.eq_ignore_ascii_case("password"));
         let mut url = Self {
+            may_spill_password: has_at || continues_after_password,
             scheme: parts.scheme,
             user: parts.user.filter(|user| !user.is_empty()),
             password: parts.password.map(Secret::new),

@@ -6,7 +6,7 @@
 use consign_core::declared::nearest_name;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
-use consign_store::mysql::tls_parameters::{describe_unsupported, is_tls_name};
+use consign_store::mysql::tls_parameters::{UNNAMED_UNSUPPORTED, explain_unsupported, is_tls_name};
 use consign_store::postgres;
 
 use super::database::Database;
@@ -166,24 +166,24 @@ pub fn inherit_from_store(shard: &mut ConnectionUrl, home: &ConnectionUrl) {
 /// Checks the URL's query, because the driver ignores unknown parameters, and rejects some values without naming the
 /// parameter.
 fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax: &UrlSyntax) {
-    // A query that contains `@` may be the rest of a password.
-    let may_print_query = !url.query.iter().any(|(name, value)| name.contains('@') || value.contains('@'));
-    for (index, (name, value)) in url.query.iter().enumerate() {
+    for (name, value) in &url.query {
         let is_known =
             syntax.keys.contains(&name.as_str()) || url.is_postgres() && is_harmless_libpq_tls(name, value);
         // Ignoring such a parameter could weaken encryption. `translate_tls` has judged those of a MySQL URL.
         if !is_known && url.is_postgres() && is_tls_name(name) {
-            checker.reject(key, format!("the URL {}", describe_unsupported(&url.query, index)));
+            let problem =
+                if url.may_spill_password { UNNAMED_UNSUPPORTED.into() } else { explain_unsupported(name) };
+            checker.reject(key, format!("the URL {problem}"));
         } else if !is_known {
-            let (text, fix) = if may_print_query {
+            let (text, fix) = if url.may_spill_password {
                 (
-                    format!("the URL's query parameter {name:?} is unknown and has no effect"),
-                    suggest_replacement(name, syntax),
+                    "the URL has an unknown query parameter that has no effect".into(),
+                    "remove the parameter, or write %3F for a ? and %26 for an & in the password".into(),
                 )
             } else {
                 (
-                    "the URL has an unknown query parameter that has no effect".into(),
-                    "remove the parameter, or write %3F if the ? is part of the password".into(),
+                    format!("the URL's query parameter {name:?} is unknown and has no effect"),
+                    suggest_replacement(name, syntax),
                 )
             };
             checker.add_finding(Finding::error("url-key-unknown", key, text, fix));

@@ -78,6 +78,19 @@ fn unsupported_settings_are_rejected_without_showing_the_password() {
 }
 
 #[test]
+fn the_rest_of_a_password_in_the_query_is_never_named_as_a_parameter() {
+    for scheme in ["postgres", "mysql", "jdbc:postgresql", "jdbc:mysql"] {
+        for rest in ["s3cr3t=b", "s3cr3tssl=b", "b&s3cr3t", "b&s3cr3tssl=1"] {
+            let text = format!("[store]\nurl = '{scheme}://db/x?password=a&{rest}'");
+
+            let shown = read(&text).map_or_else(|error| error.to_string(), |it| format!("{:?}", it.findings));
+
+            assert!(shown.contains("%26") && !shown.contains("s3cr3t"), "{text}: {shown}");
+        }
+    }
+}
+
+#[test]
 fn a_shard_inherits_the_schema_and_the_pooler_setting() {
     let store = "[store]\nurl = 'postgres://db/x'\nschema = 'shop'\npooled = true";
     let config = read(&format!("{store}\n[[outbox]]\nurl = 'postgres://far/x?schema=own'")).unwrap();

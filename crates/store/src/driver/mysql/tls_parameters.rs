@@ -23,6 +23,10 @@ const TLS_WORDS: [&str; 6] = ["ssl", "tls", "cert", "keystore", "truststore", "g
 /// A switch with one of these in its name relaxes TLS when it is on, as `tls-skip-verify` does.
 const NEGATIONS: [&str; 7] = ["skip", "disable", "insecure", "invalid", "noverify", "nossl", "trustserver"];
 
+/// Like [`explain_unsupported`], for a parameter whose name may be the rest of a password.
+pub const UNNAMED_UNSUPPORTED: &str = "has a TLS parameter that consign cannot apply: remove the parameter, or write %3F \
+     for a ? and %26 for an & in the password";
+
 /// The TLS modes, from the weakest to the strictest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Mode {
@@ -342,14 +346,11 @@ fn simplified(text: &str) -> String {
 }
 
 /// Describes the parameter at `index`. Its name is omitted if it may be part of a password with an unencoded `?` or `&`.
-pub fn describe_unsupported(query: &[(String, String)], index: usize) -> String {
-    let follows_password =
-        query[..index].last().is_some_and(|(name, _)| name.eq_ignore_ascii_case("password"));
+fn describe_unsupported(query: &[(String, String)], index: usize) -> String {
+    let follows_password = query[..index].iter().any(|(name, _)| name.eq_ignore_ascii_case("password"));
     let has_at = query.iter().any(|(name, value)| name.contains('@') || value.contains('@'));
     if follows_password || has_at {
-        return "has a TLS parameter that consign cannot apply: remove the parameter, or write %3F for a ? and %26 \
-                for an & in the password"
-            .into();
+        return UNNAMED_UNSUPPORTED.into();
     }
     explain_unsupported(&query[index].0)
 }
