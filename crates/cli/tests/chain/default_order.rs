@@ -42,7 +42,22 @@ async fn the_default_on_a_server_needs_its_index_and_then_keeps_the_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL"]
+#[ignore = "needs MySQL and PostgreSQL"]
+async fn one_migration_adds_both_the_aggregate_column_and_its_index() {
+    for database in [Database::Sqlite, Database::MySql, Database::Postgres] {
+        let deployment = without_index(database).await;
+        deployment.run("ALTER TABLE outbox_event DROP COLUMN aggregate_id").await;
+        write_config(&deployment, "ordered");
+
+        run_command(&["migrate"], &deployment.config).assert_success();
+
+        let finding = doctor_finding(&deployment.config, "outbox-order-index");
+        assert_eq!(finding, None);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_classic_tables_run_unmigrated_with_a_stated_mode() {
     let deployment = Deployment::unmigrated().await;
     write_config(&deployment, "exclusive");

@@ -138,11 +138,12 @@ pub(crate) fn index_columns(shape: &TableShape) -> &'static [&'static str] {
 /// Returns that index's flag for `extend_outbox_event.sql`; `None` if `aggregate_id` cannot be indexed.
 pub(crate) fn index_flag(shape: &TableShape) -> Option<Flag> {
     const CHARACTERS_MAX: u64 = 255;
-    let column = shape.column("aggregate_id")?;
+    let flag = if shape.has("sequence") { Flag::ORDER_BY_SEQUENCE } else { Flag::ORDER_BY_DATE };
+    // The same migration adds a missing column.
+    let Some(column) = shape.column("aggregate_id") else { return Some(flag) };
     let text = matches!(column.kind, ColumnKind::Text | ColumnKind::Bytes);
     let short = column.length.is_none_or(|length| length <= CHARACTERS_MAX);
     let other = matches!(column.kind, ColumnKind::Integer | ColumnKind::Decimal) || column.declared == "uuid";
-    let flag = if shape.has("sequence") { Flag::ORDER_BY_SEQUENCE } else { Flag::ORDER_BY_DATE };
     (other || text && short).then_some(flag)
 }
 
