@@ -97,13 +97,15 @@ pub async fn changes_before_start(config: &Config, inbox: &Inbox) -> Result<Vec<
 }
 
 /// Confirms a consumer's changes, whether or not it has started with them, and returns their descriptions.
+/// `are_unapplied` is the operator's word that the handler has applied none of the pushes in doubt.
 pub async fn confirm_changes(
     config: &Config,
     store: &Store,
     consumer: &str,
+    are_unapplied: bool,
     audit: &Audit,
 ) -> anyhow::Result<Vec<String>> {
-    let discarded = left_pushes::discard_left_pushes(config, store, consumer, audit).await?;
+    let discarded = left_pushes::discard_left_pushes(config, store, consumer, are_unapplied, audit).await?;
     let inbox = store.inbox(config)?;
     let consumers = ConsumerIdentity::of_consumers(config);
     loop {

@@ -16,7 +16,7 @@ use crate::actor::ActorArguments;
          new config, before you deploy it: a consumer does not start with a new name or key until then. The consumer still does not \
          recognize the events from before the change, so their replay still needs --force.\n\nIf the consumer no longer \
          has push_to, this command discards its pushes that have not succeeded, and deletes their markers, so that a replay \
-         takes effect."
+         takes effect. It names the pushes that the handler may have applied, and leaves those to you."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -24,6 +24,9 @@ pub struct Arguments {
     /// The consumer that has changed.
     #[arg(long, value_name = "NAME")]
     consumer: String,
+    /// State that the handler has applied none of the pushes whose outcome is unknown, and delete their markers too.
+    #[arg(long)]
+    unapplied: bool,
     #[command(flatten)]
     actor: ActorArguments,
     /// Print one JSON document.
@@ -43,7 +46,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let store = parts::open_store(&config).await?;
-    let confirmed = confirm_changes(&config, &store, &consumer, &arguments.actor.audit()).await?;
+    let confirmed =
+        confirm_changes(&config, &store, &consumer, arguments.unapplied, &arguments.actor.audit()).await?;
     if arguments.json {
         output::print_json(&json!({ "consumer": consumer, "confirmed": confirmed }))?;
     } else if confirmed.is_empty() {

@@ -52,6 +52,8 @@ pub struct ConsumerIdentity {
     events: Vec<String>,
     /// See [`describe_key`]. `None` for an external consumer, whose service builds the key.
     key: Option<String>,
+    /// `None` in data format 9 and earlier.
+    has_push_to: Option<bool>,
 }
 
 /// A queue or a consumer group. The destination's name and address are left out, because they differ between configs.
@@ -173,6 +175,15 @@ impl ChangeHistory {
         self.consumers.iter().any(|known| known.is_named(config, name))
     }
 
+    /// Returns whether the consumer that `config` calls `name` had `push_to` at its last start, if that is known.
+    pub fn had_push_to(&self, config: &Config, name: &str) -> Option<bool> {
+        self.consumers
+            .iter()
+            .filter(|known| known.is_named(config, name))
+            .map(|known| known.has_push_to)
+            .max()?
+    }
+
     /// Returns the other queues that only this consumer has read, on its present kind of broker.
     pub fn earlier_queues(&self, consumer: &ConsumerIdentity) -> Vec<String> {
         let is_earlier = |known: &&ConsumerIdentity| {
@@ -217,6 +228,7 @@ impl ConsumerIdentity {
                 queue: QueueIdentity::new(config.destinations.get(&it.source)?, &it.queue),
                 events: it.events.clone(),
                 key: (!it.is_external()).then(|| describe_key(&it.consumer)),
+                has_push_to: Some(it.push_to().is_some()),
             })
         };
         config.consumers.iter().filter_map(identity).collect()

@@ -2,27 +2,54 @@
 //!
 //! A consumer writes its marker when it stores a push. Its statements, or the service's own loop, would take that marker as
 //! proof of the effect. The consumer therefore does not start while one of its pushes is neither sent nor discarded.
+//!
+//! A push is *in doubt* if the handler may have applied it: it was tried, and neither rejected nor recorded by the handler in
+//! consign's table. Without its marker, a replay could apply it twice, so only an operator can decide about it.
 
+use anyhow::ensure;
 use consign_config::Config;
 use consign_config::parts::Store;
-use consign_core::effect::key_of;
+use consign_core::effect::{Verdict, key_of};
 use consign_core::event::EventId;
 use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 use consign_core::printed::shell_option;
-use consign_store::Outbox;
 use consign_store::criteria::Criteria;
-use consign_store::inbox::failed_push::{FailedPush, delete_markers};
+use consign_store::effect::EffectRecords;
+use consign_store::inbox::failed_push::{FailedPush, delete_markers, find_applied};
 use consign_store::outbox::maintenance::decide::{skip_events, without_kept_rows};
 use consign_store::outbox::push::select_stored_pushes;
 use consign_store::record::{Audit, DeadEvent};
+use consign_store::{Inbox, Outbox};
 
+use super::history::ChangeHistory;
 use super::unless_missing;
 
 /// Maximum number of pushes per transaction.
 const PAGE_ROWS: u32 = 500;
+/// Maximum number of ids in an error.
+const NAMED_MAX: usize = 10;
 
-/// Returns a finding for each consumer without `push_to` that has a push among the oldest rows of each unsent status.
+/// Whether the consumers that have no `push_to` now had it at their last start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EarlierPushes {
+    No,
+    Unknown,
+    Yes,
+}
+
+pub async fn earlier_pushes(config: &Config, inbox: &Inbox) -> Result<EarlierPushes, StoreError> {
+    let history = unless_missing(ChangeHistory::read(inbox.database()).await.map(|(_, history)| history))?;
+    let consumers = config.consumers.iter().filter(|it| it.push_to().is_none());
+    let answers = consumers.map(|it| match history.had_push_to(config, it.consumer.name()) {
+        Some(false) => EarlierPushes::No,
+        None => EarlierPushes::Unknown,
+        Some(true) => EarlierPushes::Yes,
+    });
+    Ok(answers.max().unwrap_or(EarlierPushes::No))
+}
+
+/// Returns a finding for each consumer without `push_to` that has an unsent push. It may read all unsent rows.
 pub async fn left_push_findings(config: &Config, store: &Store) -> anyhow::Result<Vec<Finding>> {
     let mut findings = Vec::new();
     let Some(table) = push_table(config, store)? else { return Ok(findings) };
@@ -47,13 +74,15 @@ pub async fn left_push_findings(config: &Config, store: &Store) -> anyhow::Resul
     Ok(findings)
 }
 
-/// Discards the unsent pushes of a consumer without `push_to`, and deletes their markers. Describes what it did.
+/// Discards the unsent pushes of a consumer without `push_to`, and deletes their markers. Describes what it did. Fails
+/// if a push is left, such as one in doubt without `are_unapplied`.
 ///
 /// After an interruption, the remaining pushes still keep the consumer from starting, and a further call continues.
 pub(super) async fn discard_left_pushes(
     config: &Config,
     store: &Store,
     name: &str,
+    are_unapplied: bool,
     audit: &Audit,
 ) -> anyhow::Result<Option<String>> {
     let has_no_push_to =
@@ -61,9 +90,6 @@ pub(super) async fn discard_left_pushes(
     let Some(table) = push_table(config, store)?.filter(|_| has_no_push_to) else { return Ok(None) };
     let inbox = store.inbox(config)?;
     let reason = format!("skipped by {}: the consumer no longer has push_to", audit.actor);
-    let ids = |rows: &[DeadEvent]| -> Vec<EventId> {
-        rows.iter().map(|row| EventId::stored(row.event_id.as_str())).collect()
-    };
 
     // A relay with the earlier config must not deliver a push whose marker is gone.
     for status in ["SENDING", "NEW"] {
@@ -73,16 +99,44 @@ pub(super) async fn discard_left_pushes(
     }
 
     let mut discarded = 0;
+    let mut in_doubt = Vec::new();
     for rows in read_all(&table, name, "DEAD").await?.chunks(PAGE_ROWS as usize) {
-        let failed = rows.iter().zip(ids(rows)).filter_map(|(row, id)| {
-            Some(FailedPush { key: row.business_key.clone()?, webhook_id: key_of(&id) })
-        });
-        let failed: Vec<FailedPush> = failed.collect();
-        if !failed.is_empty() {
-            delete_markers(&inbox, name, &failed).await?;
+        let pushes: Vec<FailedPush> = rows.iter().map(failed_push).collect();
+        let applied = find_applied(&inbox, name, &pushes).await?;
+        let records = table.effects(&ids(rows)).await?;
+
+        let mut decided = Vec::new();
+        let mut unapplied_keys = Vec::new();
+        for (row, is_applied) in rows.iter().zip(applied) {
+            if !is_applied && !are_unapplied && may_have_arrived(row, &records) {
+                in_doubt.push(row.event_id.clone());
+                continue;
+            }
+            unapplied_keys.extend(row.business_key.clone().filter(|_| !is_applied));
+            decided.push(id(row));
         }
-        discarded += table.discard(&ids(rows), audit).await?.len();
+
+        // The markers go first, because a discarded push no longer keeps the consumer from starting.
+        delete_markers(&inbox, name, &unapplied_keys).await?;
+        if !decided.is_empty() {
+            discarded += table.discard(&decided, audit).await?.len();
+        }
     }
+
+    ensure!(
+        in_doubt.is_empty(),
+        "discarded {discarded} of the pushes of consumer {name:?}, but its handler may have applied {} more, such as {:?}: \
+         check the handler's data, run `consign dead discard` for those that it has applied, and then `consign confirm {} \
+         --unapplied`",
+        in_doubt.len(),
+        &in_doubt[..in_doubt.len().min(NAMED_MAX)],
+        shell_option("--consumer", name)
+    );
+    ensure!(
+        !has_pushes(&table, name).await?,
+        "discarded {discarded} of the pushes of consumer {name:?}, but a process with the earlier config still stores or \
+         sends others: stop it, wait for lease_seconds, and run this command again"
+    );
     Ok((discarded > 0).then(|| {
         format!(
             "consumer {name:?} no longer has push_to; discarded {}, whose events `consign reconcile --repair` can \
@@ -92,14 +146,40 @@ pub(super) async fn discard_left_pushes(
     }))
 }
 
+fn may_have_arrived(row: &DeadEvent, records: &EffectRecords) -> bool {
+    let is_rejected =
+        records.results.get(&row.event_id).is_some_and(|it| it.answer.verdict == Verdict::Rejected);
+    // A relay that crashes during a first push leaves no record, but the attempt counts.
+    records.doubt(&row.event_id).is_some() || row.attempts > 0 && !is_rejected
+}
+
+fn failed_push(row: &DeadEvent) -> FailedPush {
+    FailedPush { key: row.business_key.clone(), webhook_id: key_of(&id(row)) }
+}
+
+fn id(row: &DeadEvent) -> EventId {
+    EventId::stored(row.event_id.as_str())
+}
+
+fn ids(rows: &[DeadEvent]) -> Vec<EventId> {
+    rows.iter().map(id).collect()
+}
+
 fn push_table(config: &Config, store: &Store) -> anyhow::Result<Option<Outbox>> {
     config.outbox_for_pushes().map(|outbox| Ok(without_kept_rows(&store.outbox(outbox)?))).transpose()
 }
 
 async fn has_pushes(table: &Outbox, consumer: &str) -> Result<bool, StoreError> {
     for status in ["NEW", "SENDING", "DEAD"] {
-        if unless_missing(table.count(&criteria(consumer, status), false).await)?.matched > 0 {
-            return Ok(true);
+        let criteria = criteria(consumer, status);
+        let mut after = None;
+        loop {
+            let page = unless_missing(table.find(&criteria, false, after.as_ref(), 1).await)?;
+            if !page.items.is_empty() {
+                return Ok(true);
+            }
+            let Some(next) = page.next else { break };
+            after = Some(next);
         }
     }
     Ok(false)

@@ -15,33 +15,44 @@ use crate::sql::{MARKER_DELETE, MARKER_OF_PUSHES};
 #[derive(Debug)]
 pub struct FailedPush {
     /// The business key of the consumer's marker.
-    pub key: String,
+    pub key: Option<String>,
     /// The id under which the handler may have received the push.
     pub webhook_id: String,
 }
 
-/// Deletes the markers of `consumer` for these pushes. A marker stays if the handler has a row too: it has applied the
-/// push although the call timed out, or the service's own loop has applied the key.
-pub async fn delete_markers(inbox: &Inbox, consumer: &str, pushes: &[FailedPush]) -> Result<(), StoreError> {
+/// Returns for each push whether the handler has a marker for it: it has applied the push although the call timed out, or
+/// the service's own loop has applied the key.
+pub async fn find_applied(
+    inbox: &Inbox,
+    consumer: &str,
+    pushes: &[FailedPush],
+) -> Result<Vec<bool>, StoreError> {
     let database = inbox.database();
     let prepared = inbox.prepared().await?;
-    let text = |file| Sql::new(database.dialect(), file, prepared.mapping().names(), prepared.shape());
+    let text = Sql::new(database.dialect(), MARKER_OF_PUSHES, prepared.mapping().names(), prepared.shape());
 
-    let select = query(&text(MARKER_OF_PUSHES))
+    let select = query(&text)
         .set("consumer", format!("{consumer}:pushed"))
-        .list("keys", pushes.iter().map(|push| &push.key))
+        .list("keys", pushes.iter().map(|push| push.key.as_ref().unwrap_or(&push.webhook_id)))
         .list("pushes", pushes.iter().map(|push| &push.webhook_id));
     let names = |row: &Row| -> Result<[Option<String>; 2], sqlx::Error> {
         Ok([row.get("business_key")?, if row.has("event_id") { row.get("event_id")? } else { None }])
     };
-    let applied: HashSet<String> =
+    let found: HashSet<String> =
         database.list(select, names).await?.into_iter().flatten().flatten().collect();
 
-    let unapplied =
-        pushes.iter().filter(|push| !applied.contains(&push.key) && !applied.contains(&push.webhook_id));
-    let delete = text(MARKER_DELETE);
+    let is_applied =
+        |push: &FailedPush| push.key.iter().chain([&push.webhook_id]).any(|it| found.contains(it));
+    Ok(pushes.iter().map(is_applied).collect())
+}
+
+/// Deletes the markers of `consumer` with these keys. An interrupted earlier call may have deleted some already.
+pub async fn delete_markers(inbox: &Inbox, consumer: &str, keys: &[String]) -> Result<(), StoreError> {
+    let database = inbox.database();
+    let prepared = inbox.prepared().await?;
+    let delete = Sql::new(database.dialect(), MARKER_DELETE, prepared.mapping().names(), prepared.shape());
     let deletes: Vec<_> =
-        unapplied.map(|push| query(&delete).set("consumer", consumer).set("key", &push.key)).collect();
+        keys.iter().map(|key| query(&delete).set("consumer", consumer).set("key", key)).collect();
     let deleting = database.transact(Purpose::General, move |session| {
         async move {
             for delete in deletes {

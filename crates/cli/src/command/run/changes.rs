@@ -13,8 +13,9 @@ use std::time::Duration;
 use consign_config::Config;
 use consign_config::parts::Store;
 use consign_config::parts::store::connect::with_outboxes_of;
+use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
-use consign_operations::changes::left_pushes::left_push_findings;
+use consign_operations::changes::left_pushes::{EarlierPushes, earlier_pushes, left_push_findings};
 use consign_operations::changes::routes::{diverted_applied_types, diverted_declared_types};
 use consign_operations::changes::{
     changes_before_start, consumer_changes, record_consumers, record_outboxes,
@@ -29,7 +30,7 @@ use crate::reload::Reloads;
 
 /// The consumers start after this time even if the database has not recorded them yet.
 const RECORD_WAIT: Duration = Duration::from_secs(15);
-/// A locked outbox must not keep the consumers from starting.
+/// A locked outbox does not delay a consumer for longer, unless it may have left pushes there.
 const OUTBOX_WAIT: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -37,25 +38,61 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// leave pushes behind. Waits for an unavailable database.
 pub(super) async fn refuse_unconfirmed(config: &Config, store: &Store) -> anyhow::Result<()> {
     let inbox = store.inbox(config)?;
-    let mut changes = loop {
-        match changes_before_start(config, &inbox).await {
-            Ok(changes) => break changes,
-            Err(StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::CommitUnknown(_)) => {
-                tokio::time::sleep(RETRY_DELAY).await;
-            }
+    let read =
+        async || Ok((changes_before_start(config, &inbox).await?, earlier_pushes(config, &inbox).await?));
+    let (mut changes, earlier) = loop {
+        match read().await {
+            Ok(found) => break found,
+            Err(error) if is_temporary(&error) => tokio::time::sleep(RETRY_DELAY).await,
             // `check_consumers` logs this error, and `status` shows it.
-            Err(StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_)) => return Ok(()),
+            Err(_) => break (Vec::new(), EarlierPushes::Unknown),
         }
     };
-    // `doctor` repeats this check, and `status` shows such pushes as stuck or dead.
-    match tokio::time::timeout(OUTBOX_WAIT, Box::pin(left_push_findings(config, store))).await {
-        Ok(Ok(findings)) => changes.extend(findings),
-        Ok(Err(error)) => tracing::debug!(%error, "cannot look for pushes that a consumer has left behind"),
-        Err(_) => tracing::debug!("the search for pushes that a consumer has left behind timed out"),
-    }
+    changes.extend(find_left_pushes(config, store, earlier).await?);
+
     let lines: Vec<String> =
         changes.iter().map(|change| format!("{}: {}", change.text, change.fix)).collect();
     if lines.is_empty() { Ok(()) } else { Err(usage(lines.join("\n"))) }
+}
+
+/// Searches the outbox, and insists on an answer if a consumer may have pushed before this start.
+async fn find_left_pushes(
+    config: &Config,
+    store: &Store,
+    earlier: EarlierPushes,
+) -> anyhow::Result<Vec<Finding>> {
+    const FAILED: &str = "cannot check the outbox for pushes that a consumer without push_to has left behind";
+    let mut wait = OUTBOX_WAIT;
+    loop {
+        let error = match tokio::time::timeout(wait, Box::pin(left_push_findings(config, store))).await {
+            Ok(Ok(findings)) => return Ok(findings),
+            Ok(Err(error)) => error,
+            Err(_) => {
+                // The search reads the whole backlog, which may be long.
+                wait = wait.saturating_mul(2);
+                StoreError::Unavailable("the search timed out; the table may be locked".into()).into()
+            }
+        };
+        match (earlier, error.downcast_ref().is_some_and(is_temporary)) {
+            // An outbox that this account cannot read belongs to another service.
+            (EarlierPushes::No, _) | (EarlierPushes::Unknown, false) => {
+                tracing::debug!(%error, "{FAILED}");
+                return Ok(Vec::new());
+            }
+            (EarlierPushes::Yes, false) => return Err(error.context(FAILED)),
+            (EarlierPushes::Unknown | EarlierPushes::Yes, true) => {
+                tracing::warn!(%error, "{FAILED}; trying again before the start");
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+        }
+    }
+}
+
+const fn is_temporary(error: &StoreError) -> bool {
+    match error {
+        StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::CommitUnknown(_) => true,
+        StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_) => false,
+    }
 }
 
 /// Starts the checks in `tasks`, and waits until the consumers are recorded. A failed check stops nothing.
@@ -99,10 +136,8 @@ async fn check_consumers(
         };
         match recording.await {
             Ok(()) => break,
-            Err(StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::CommitUnknown(_)) => {
-                tokio::time::sleep(RETRY_DELAY).await;
-            }
-            Err(error @ (StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_))) => {
+            Err(error) if is_temporary(&error) => tokio::time::sleep(RETRY_DELAY).await,
+            Err(error) => {
                 tracing::info!(%error, "cannot record the consumers' names and keys, so a change will not be noticed");
                 break;
             }
