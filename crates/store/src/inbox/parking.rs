@@ -118,6 +118,11 @@ impl<D: Backend> Parking for Inbox<D> {
     }
 
     async fn holders(&self, consumer: &str, aggregates: &[&str]) -> Result<Vec<Holder>, StoreError> {
+        // Every batch asks this, and usually nothing is parked. The count is much cheaper than the list of aggregates.
+        if self.count_parked(consumer, 1).await? == Some(0) {
+            return Ok(Vec::new());
+        }
+
         let select = query(&Sql::own(self.store().dialect(), PARKED_HOLDERS)).set("consumer", consumer);
         let select = select.set("age", micros(HOLD_BACK_MAX)).list("keys", aggregates.iter().copied());
         let holder = |row: &Row| {
