@@ -15,9 +15,11 @@ use consign_core::event::{EventId, OUTBOX_HEADER};
 use consign_core::guard::Guard;
 use consign_core::ports::InboxStore;
 use consign_store::operators::trace::Sought;
+use consign_store::outbox::maintenance::resend::read_sequences;
 
 use super::{Letter, LetterId};
-use crate::places::{Receiver, outbox_header};
+use crate::places::{Receiver, Sender, outbox_header};
+use crate::reconcile::repair::order::EventRank;
 
 /// The limits of the search in an outbox. They are low, because a command can requeue thousands of dead letters.
 const ROWS_SEARCHED_MAX: u32 = 1000;
@@ -68,7 +70,7 @@ async fn look_up(store: &Store, config: &Config, id: &LetterId) -> anyhow::Resul
     ))
 }
 
-/// Returns the id of an event that the consumer has applied, and that was created after the message's own event.
+/// Returns the id of an event that the consumer has applied, and that certainly follows the message's own event.
 async fn find_applied_event(
     store: &Store,
     config: &Config,
@@ -93,17 +95,26 @@ async fn find_applied_event(
         else {
             continue;
         };
-        let (Some(aggregate), Some(created_at)) = (&own.aggregate.id, own.created_at_micros) else {
-            continue;
-        };
+        let Some(aggregate) = &own.aggregate.id else { continue };
 
-        for found in
-            table.search(Sought::Aggregate(aggregate), ROWS_SEARCHED_MAX, EVENTS_CHECKED_MAX).await?.events
-        {
+        let searched =
+            table.search(Sought::Aggregate(aggregate), ROWS_SEARCHED_MAX, EVENTS_CHECKED_MAX).await?;
+        let ids: Vec<&str> = searched.events.iter().map(String::as_str).chain([own.id.as_str()]).collect();
+        let sequences = read_sequences(&table, &ids).await?;
+        let sender = Sender {
+            name: outbox.name.clone(),
+            neighbour: None,
+            config: Arc::clone(&receiver.config),
+            outbox: outbox.clone(),
+            store: Ok(table.clone()),
+        };
+        let own_rank = EventRank::of(&sender, &own, &sequences);
+
+        for found in searched.events {
             let row = table.trace(&EventId::stored(found.as_str())).await?;
             let later = row.and_then(|row| row.event.ok()).filter(|event| {
                 (&event.aggregate.kind, &event.aggregate.id) == (&own.aggregate.kind, &own.aggregate.id)
-                    && event.created_at_micros > Some(created_at)
+                    && !own_rank.may_follow(EventRank::of(&sender, event, &sequences))
             });
             let Some((_, Ok(operation))) = later.map(|event| receiver.read(&event, header)) else { continue };
             let marker = receiver.inbox.marker(&operation).await?;

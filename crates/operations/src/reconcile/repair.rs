@@ -26,7 +26,7 @@ use super::{Check, Reconciler, declared};
 use crate::places::Sender;
 
 mod journal;
-pub(super) mod order;
+pub(crate) mod order;
 mod resend;
 pub mod review;
 

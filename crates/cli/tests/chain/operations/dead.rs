@@ -1,5 +1,6 @@
 //! Listing, showing, requeuing and discarding dead events and dead deliveries.
 
+use consign_testkit::sql::Sql;
 use serde_json::{Value, json};
 
 use super::on_both;
@@ -125,6 +126,10 @@ async fn status_shows_the_wait_for_the_order_and_a_requeue_names_the_later_event
     deployment.insert_payment("e-0", 100, 8, 0).await;
     deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 5).await;
     drain(everything).await;
+    // The events of one transaction have equal times. The classic tables on MySQL have no sequence to tell them apart.
+    if matches!(deployment.sql(), Sql::Sqlite(_)) {
+        deployment.run("UPDATE outbox_event SET created_at = {long_ago}").await;
+    }
     let id = ids(&deployment, &[]).pop().unwrap();
     let requeued = run_command(&["dead", "requeue", &id], &deployment.config).unwrapped();
     assert!(requeued.mentions("the later event \"e-2\" of its aggregate was applied"), "{}", requeued.stdout);
