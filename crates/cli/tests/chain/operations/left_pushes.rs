@@ -102,7 +102,9 @@ async fn a_push_in_doubt_that_the_operator_discards_keeps_its_marker_and_a_repai
 
     run_command(&["dead", "discard", "--all", "--yes"], config).assert_success();
     run_command(&CONFIRM_UNAPPLIED, config).assert_stdout(0, &["no unconfirmed change"]);
-    run_command(&["reconcile", "--repair", "--yes", "--grace", "0s"], config).assert_stdout(3, &["replay"]);
+    // All events have one aggregate.
+    let repair = ["reconcile", "--repair", "--yes", "--grace", "0s", "--allow", "out-of-order"];
+    run_command(&repair, config).assert_stdout(3, &["repairs: 1 done"]);
     run_command(&["run", "--until-idle"], config).assert_success();
 
     assert_eq!(deployment.number("SELECT COUNT(*) FROM invoice").await, 1);
