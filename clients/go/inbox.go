@@ -207,6 +207,9 @@ func (in *Inbox[Tx]) deliverAndCount(
 		counts := !pushed && !op.inDoubt && !expired && !errors.Is(ctx.Err(), context.Canceled)
 		if counts && probe(ctx, b, in.insertThrowaway) == nil {
 			result = in.countFailure(ref, result)
+		} else if pushed && op.run != nil && !op.started && !expired && probe(ctx, b, in.insertThrowaway) != nil {
+			// consign counts no attempt for this text.
+			result.Reason += ", and the database is failing"
 		}
 	}
 	if result.Action() != Retry {

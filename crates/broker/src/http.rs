@@ -5,7 +5,7 @@
 //! manages its own connections, tracks whether any byte was written, and never retries a request by itself.
 //!
 //! `url`, `request` and `signing` build requests, `guard`, `proxy` and `connection` send them, and `body` and
-//! `rules` interpret the responses. `slots` limits the concurrent requests, and `administration` tests the connection for `doctor`.
+//! `rules` interpret the responses. `administration` tests the connection for `doctor`.
 
 mod administration;
 mod body;
@@ -15,7 +15,6 @@ mod proxy;
 pub mod request;
 mod rules;
 mod signing;
-pub mod slots;
 #[cfg(test)]
 mod tests;
 pub mod url;
@@ -30,11 +29,11 @@ use consign_core::event::Event;
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::relay::http::kept::SLOT_KEPT_MAX;
 use consign_core::route::{DestinationName, Limits};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use connection::{ExchangeFailure, Host, HttpConnection, Keepalive};
 use request::HttpRequest;
-use slots::RequestSlots;
 
 pub use consign_socket::{TlsError, TlsOptions};
 pub use guard::Network;
@@ -128,7 +127,7 @@ pub struct Provider {
     credentials: RwLock<Arc<Credentials>>,
     host: Host,
     lookup_host: Option<Host>,
-    request_slots: RequestSlots,
+    request_slots: Arc<Semaphore>,
 }
 
 impl Provider {
@@ -146,7 +145,7 @@ impl Provider {
             credentials: RwLock::new(Arc::new(options.credentials.clone())),
             host: Host::new(&options.url, &options).await?,
             lookup_host,
-            request_slots: RequestSlots::new(options.limits.window),
+            request_slots: Arc::new(Semaphore::new(options.limits.window)),
             options,
         })
     }
@@ -193,6 +192,12 @@ impl Provider {
     fn credentials(&self) -> Arc<Credentials> {
         Arc::clone(&self.credentials.read().unwrap_or_else(PoisonError::into_inner))
     }
+}
+
+/// Waits for the right to make one request. A single relay keeps the limit by itself, but the relays of several outboxes
+/// share the provider.
+pub async fn take_slot(provider: &Provider) -> OwnedSemaphorePermit {
+    Arc::clone(&provider.request_slots).acquire_owned().await.expect("the semaphore is never closed")
 }
 
 /// The requests of one delivery attempt. The caller may look up an earlier call, and then calls `connect` and

@@ -59,7 +59,7 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
 
     let mode = mode::read_mode(checker, &raw, store.as_ref(), &outboxes);
     written.record_mode(mode);
-    let (relay, attempts) = read_relay(checker, &mut raw, mode, store.as_ref(), &outboxes);
+    let (mut relay, attempts) = read_relay(checker, &mut raw, mode, store.as_ref(), &outboxes);
 
     let databases: Vec<String> = raw.database.keys().cloned().collect();
     let databases: Vec<&str> = databases.iter().map(String::as_str).collect();
@@ -69,6 +69,7 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
     let with_url = raw.consumer.iter().filter(|it| it.push_to.as_deref().is_some_and(push::is_url));
     let url_consumers: Vec<String> = with_url.filter_map(|consumer| consumer.name.clone()).collect();
     let (mut destinations, names) = read_destinations(checker, &mut raw, &relay.settings);
+    relay::fit_to_destinations(checker, &mut relay, &destinations);
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let transaction = transaction::read_transaction(checker, raw.transaction.take(), &destinations, &names);
 

@@ -10,7 +10,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_broker::http::slots::request_slots;
+use consign_broker::http::take_slot;
 use consign_core::effect::{Attempt, Conversation};
 use consign_core::event::{Event, EventId};
 use consign_core::failure::FailureReason;
@@ -177,8 +177,7 @@ impl Destination for Effects {
         }
 
         // The relays of several outboxes share the provider's request slots.
-        let slots = request_slots(&self.provider);
-        let Ok(slot) = timeout(options.limits.deadline / 3, slots.take(&event.event_type)).await else {
+        let Ok(slot) = timeout(options.limits.deadline / 3, take_slot(&self.provider)).await else {
             return Outcome::Refused { reason: FailureReason::ConcurrencyUsed.into(), retry_after: None };
         };
 
@@ -203,7 +202,7 @@ impl Destination for Effects {
         }
 
         if self.is_push(&event) {
-            self.late_pushes.follow(event.id.clone(), call, slots.keep(slot, &event.event_type));
+            self.late_pushes.follow(event.id.clone(), call, slot);
         }
         Outcome::Unknown(UnknownReason::ConfirmTimedOut)
     }
@@ -212,7 +211,7 @@ impl Destination for Effects {
         self.late_pushes.take(event)
     }
 
-    /// Always ready: there is no connection to watch, and the relay's circuit breaker detects outages.
+    /// Always ready: there is no connection to watch, and the relay detects outages.
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
         match known {
             Readiness::Accepting => pending().await,

@@ -4,10 +4,11 @@
 //! results.
 //!
 //! One loop alternates between two steps. It starts every [`Command`] that the [`Relay`] has queued. Then it waits
-//! for a result, a timer or a signal, and passes that to the engine. Database commands and log lines are in this
+//! for a result, a timer or a signal, and passes that to the engine. Database commands are in this
 //! file, and the rest is in private modules:
 //!
 //! - `publishing` sends events to the destinations.
+//! - `logging` words the engine's reports.
 //! - `pausing` follows the pauses that operators set.
 //! - `recalls` ends the delay of postponed events once their HTTP destination can take them.
 
@@ -17,22 +18,20 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::failure::FailureReason;
 use consign_core::lease::{Claim, PublishId};
-use consign_core::outcome::{Outcome, UnknownReason, without_body};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::Readiness;
 use consign_core::relay::broker::returns::withdraw_if_behind;
 use consign_core::relay::cooperation::reach::yield_to_wider_reach;
-use consign_core::relay::{Command, Input, Relay, Report};
-use consign_core::systemic::SPACE_IN_ROUTE_KEY;
+use consign_core::relay::{Command, Input, Relay};
 use consign_failpoint as failpoint;
-use consign_store::status::route_name;
 use consign_store::{Backend, Outbox};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, timeout_at};
 
+use self::logging::log_report;
 use self::pausing::Paused;
 use self::publishing::PublishBatcher;
 use self::recalls::Recalls;
@@ -43,6 +42,7 @@ use crate::reload::{Changes, Reload};
 use crate::shutdown::Shutdown;
 use crate::wakeup::Wakeup;
 
+mod logging;
 mod pausing;
 mod publishing;
 mod recalls;
@@ -167,12 +167,16 @@ where
         loop {
             while let Some(command) = relay.next_command() {
                 match command {
-                    Command::Claim(_) | Command::Settle(_) | Command::Sweep(_) | Command::ShareTrouble(_) => {
+                    Command::Claim(_)
+                    | Command::Settle(_)
+                    | Command::Renew(_)
+                    | Command::Sweep(_)
+                    | Command::ShareTrouble(_) => {
                         claiming |= matches!(command, Command::Claim(_));
                         pending_inputs.push(self.run_database_command(command));
                     }
                     Command::Publish(id, mode, publish) => publishing.add(id, mode, publish),
-                    Command::Report(report) => self.log(&report),
+                    Command::Report(report) => log_report(&self.name, &report),
                     Command::Stopped => return relay.totals(),
                 }
             }
@@ -316,6 +320,12 @@ where
                     Err(error) => Input::SettleFailed(batch, error),
                 }
             }),
+            Command::Renew(renewal) => Box::pin(async move {
+                match store.renew(&renewal).await {
+                    Ok(answers) => Input::Renewed(renewal, answers),
+                    Err(error) => Input::RenewalFailed(error),
+                }
+            }),
             Command::Sweep(request) => Box::pin(async move {
                 match store.sweep(request).await {
                     Ok(swept) => {
@@ -338,143 +348,6 @@ where
                 unreachable!("only database commands are passed here")
             }
         }
-    }
-
-    fn log(&self, report: &Report) {
-        let outbox = self.name.as_str();
-        match report {
-            Report::NoRoute(id, why) => {
-                tracing::error!(
-                    outbox,
-                    event_id = %id,
-                    why,
-                    "no route matches this event, so it stays in the outbox; add a route to the config. \
-                     Other events of this type are not logged for a minute"
-                );
-            }
-            Report::Unroutable(id, destination, why) => {
-                tracing::error!(
-                    outbox,
-                    event_id = %id,
-                    %destination,
-                    why = without_body(why),
-                    "message was unroutable and is retried. {} Other events of this type are not logged for a minute",
-                    unroutable_advice(why)
-                );
-            }
-            Report::Dead(id, why) => {
-                tracing::error!(
-                    outbox, event_id = %id, why = without_body(why),
-                    "event was marked DEAD and will not be retried; see `consign dead list`"
-                );
-            }
-            Report::Accused(id, destination, why) => tracing::error!(
-                outbox,
-                event_id = %id,
-                %destination,
-                why = without_body(why),
-                "the destination did not accept this event; it is retried, and becomes a dead letter if it keeps \
-                 failing while other events succeed. Other events of this type are not logged for a minute"
-            ),
-            Report::Paused(route, why) => log_paused_route(outbox, route, why),
-            Report::Unreadable(id, why) => tracing::error!(
-                outbox,
-                event_id = %id,
-                why,
-                "many events cannot be read and none has been sent since, so they stay in the outbox; check \
-                 the column mapping in the config. Other unreadable events are not logged for a minute"
-            ),
-            Report::Resumed(route) => tracing::info!(
-                outbox,
-                way = route_name(route).replace(SPACE_IN_ROUTE_KEY, " "),
-                "route resumed: its events are being published again"
-            ),
-            Report::CircuitOpened(destination, why) => {
-                let why = without_body(why);
-                let advice = circuit_advice(why);
-                tracing::warn!(
-                    outbox,
-                    %destination,
-                    why,
-                    "circuit opened for this destination after repeated failures: events wait until a probe \
-                     succeeds{advice}"
-                );
-            }
-            Report::Available(destination) => {
-                tracing::info!(outbox, %destination, "destination is available");
-            }
-            Report::Unavailable(destination, why) => {
-                tracing::warn!(
-                    outbox, %destination, why,
-                    "destination is unavailable; its events wait in the outbox"
-                );
-            }
-            Report::Fenced(id) => tracing::warn!(
-                outbox,
-                event_id = %id,
-                "publish result was not recorded because this relay no longer holds the event's lease; the \
-                 event may be published twice"
-            ),
-            Report::Quarantined(destination, why) => tracing::warn!(
-                outbox,
-                %destination,
-                why,
-                "the broker closed the channel; its messages are retried one at a time to find the cause"
-            ),
-            Report::Unsettled(id, status, error) => tracing::error!(
-                outbox,
-                event_id = %id,
-                status,
-                %error,
-                "the database rejected the status update for this event; other events are not affected; run \
-                 `consign doctor`"
-            ),
-            Report::Store(what, error) => {
-                tracing::warn!(outbox, unit = what, %error, "database operation failed; retrying");
-            }
-        }
-    }
-}
-
-fn log_paused_route(outbox: &str, route: &str, why: &str) {
-    let way = route_name(route).replace(SPACE_IN_ROUTE_KEY, " ");
-    if FailureReason::parse(why).http_status() == Some(429) {
-        tracing::info!(outbox, way, "the handler answered 429, so this event type waits");
-    } else {
-        tracing::error!(
-            outbox,
-            way,
-            why = without_body(why),
-            "route paused because {}; see `consign status`",
-            pause_explanation(why)
-        );
-    }
-}
-
-fn pause_explanation(why: &str) -> &'static str {
-    if matches!(FailureReason::parse(why), FailureReason::RouteRefused(_)) {
-        "the broker refuses its events; they are sent as fast as the queues of this route key accept them, so check \
-         those queues and their consumers"
-    } else if matches!(FailureReason::parse(why), FailureReason::HandlerFailed(_)) {
-        "the handler fails for this event type; one event at a time is retried, and the others follow once it succeeds"
-    } else {
-        "events of many aggregates are failing; one event at a time is retried, and publishing resumes automatically \
-         once you fix the destination or the route"
-    }
-}
-
-/// Suggests new credentials after the HTTP status 401, 403 or 407. Only an open circuit gets this advice, because a
-/// firewall can return these statuses for single events.
-fn circuit_advice(why: &str) -> &'static str {
-    let reason = FailureReason::parse(why);
-    match (reason, reason.http_status()) {
-        (FailureReason::HandlerFailed(_), Some(401 | 403 | 407)) => {
-            "; if no push succeeds, check that the handler has a key of `signing_files`, and needs no other login"
-        }
-        (_, Some(401 | 403 | 407)) => {
-            "; if no event succeeds, correct `auth_file`, or correct `auth` and send SIGHUP"
-        }
-        _ => "",
     }
 }
 
@@ -499,12 +372,4 @@ fn watch_readiness<D: Destination + 'static>(
     known: Readiness,
 ) -> PendingInput {
     Box::pin(async move { Input::Readiness(name, destination.readiness_after(&known).await) })
-}
-
-fn unroutable_advice(reason: &str) -> &'static str {
-    if FailureReason::parse(reason).is_denial() {
-        return "Access was denied: correct the permission or the key's policy that `why` names.";
-    }
-    "For a broker, the config needs a binding or topic for this route key: add the binding or correct the route, then \
-     run `consign topology apply`. For an HTTP destination, check `url`."
 }

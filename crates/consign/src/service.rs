@@ -469,11 +469,7 @@ impl<DB: Supported> Consign<DB> {
             return Err(StartError::PayloadLimit(bytes));
         }
         #[cfg(feature = "http")]
-        providers::check(
-            &self.providers,
-            self.broker.as_ref().map(|broker| broker.route().0),
-            &options.settings,
-        )?;
+        providers::check(&self.providers, self.broker.as_ref().map(|broker| broker.route().0))?;
         Ok(())
     }
 

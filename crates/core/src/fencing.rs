@@ -38,11 +38,20 @@ impl fmt::Debug for LeaseToken {
     }
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LeaseState {
+    Claimed,
+    Renewed,
+    /// A renewal has found that the row no longer has this token.
+    Lost,
+}
+
 /// A token, and the time on the relay's clock until which it is certainly valid.
 #[derive(Clone, Debug)]
 pub(crate) struct Lease {
     pub(crate) token: Arc<LeaseToken>,
     pub(crate) ends: Monotonic,
+    pub(crate) state: LeaseState,
     /// Whether a leader has read the row in the order of its table. If its publish fails, the engine may then leave
     /// the row in its place, and hold back later rows (`relay/order/rewind.rs`).
     pub(crate) is_in_sequence: bool,

@@ -219,6 +219,16 @@ impl Leader {
         self.held.get(id).filter(|row| row.held.token == token)
     }
 
+    /// Extends the time for which the engine may hold a row. Returns `None` if it holds none under this token, and
+    /// otherwise whether the row was claimed, so that its lease in the table must be extended too.
+    pub fn extend(&mut self, now: Monotonic, id: &str, token: u128, length: Duration) -> Option<bool> {
+        let is_leader = self.token(now).is_some();
+        let row =
+            self.held.get_mut(id).filter(|row| row.held.token == token && (is_leader || row.is_claimed()))?;
+        row.held.until = now.plus(length);
+        Some(row.is_claimed())
+    }
+
     /// Returns the tokens of this relay's claims.
     pub fn claims(&self) -> BTreeSet<u128> {
         self.held.values().filter(|row| row.is_claimed()).map(|row| row.held.token).collect()

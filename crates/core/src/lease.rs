@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::event::{Event, EventId};
 use crate::failure::FailureReason;
-use crate::fencing::Lease;
+use crate::fencing::{Lease, LeaseState};
+use crate::lanes::{QuotaCheck, Quotas};
 use crate::outcome::Proof;
 use crate::route::Route;
 use crate::safeguard::Safeguard;
@@ -33,6 +34,8 @@ pub struct ClaimRequest {
     /// The size of the events that the engine already holds. It counts towards the memory limit that the relays of a
     /// process share.
     pub held_bytes: usize,
+    /// The limits on the rows of HTTP destinations, if the relay has any.
+    pub quotas: Option<Arc<Quotas>>,
 }
 
 impl ClaimRequest {
@@ -54,7 +57,18 @@ impl ClaimRequest {
             rewinds: 0,
             stalled_types: Vec::new(),
             held_bytes: 0,
+            quotas: None,
         }
+    }
+
+    /// Returns whether the quotas make the query leave out due rows.
+    pub fn is_filtered(&self) -> bool {
+        self.quotas.as_ref().is_some_and(|quotas| quotas.is_filtered())
+    }
+
+    /// Returns a new count of rows against the quotas.
+    pub fn quota_check(&self) -> QuotaCheck<'_> {
+        QuotaCheck::new(self.quotas.as_deref())
     }
 
     /// Returns the token that the store writes to the claimed rows.
@@ -81,7 +95,46 @@ impl ClaimRequest {
     }
 
     fn lease(&self) -> Lease {
-        Lease { token: Arc::clone(&self.token), ends: self.asked_at.plus(self.length), is_in_sequence: false }
+        Lease {
+            token: Arc::clone(&self.token),
+            ends: self.asked_at.plus(self.length),
+            state: LeaseState::Claimed,
+            is_in_sequence: false,
+        }
+    }
+}
+
+/// A request to extend the leases of claimed rows.
+#[derive(Debug)]
+pub struct Renewal {
+    /// The rows with their tokens, sorted by id.
+    pub(crate) rows: Vec<(EventId, Arc<LeaseToken>)>,
+    /// The new length of each lease; the store adds it to the database's clock.
+    pub length: Duration,
+    pub(crate) asked_at: Monotonic,
+}
+
+impl Renewal {
+    /// Creates a request for these claims, to publish without the relay engine.
+    pub fn of<'c>(
+        claims: impl IntoIterator<Item = &'c Claim>,
+        length: Duration,
+        asked_at: Monotonic,
+    ) -> Self {
+        let rows = claims.into_iter().map(|claim| (claim.event.id.clone(), Arc::clone(&claim.lease.token)));
+        let mut rows: Vec<_> = rows.collect();
+        rows.sort_by(|(one, _), (other, _)| one.cmp(other));
+        Self { rows, length, asked_at }
+    }
+
+    /// Returns the id and the lease token of each row.
+    pub fn rows(&self) -> impl Iterator<Item = (&EventId, &LeaseToken)> {
+        self.rows.iter().map(|(id, token)| (id, &**token))
+    }
+
+    /// Returns until when a renewed lease is certainly valid.
+    pub(crate) fn ends(&self) -> Monotonic {
+        self.asked_at.plus(self.length)
     }
 }
 
@@ -181,6 +234,17 @@ impl Claim {
     ) -> Result<(Publish, Pending), Settlement> {
         let Self { event, attempt, age, lease, .. } = self;
         Pending { event, attempt, age, lease, trial: Trial::Untried }.publish(now, limits, route)
+    }
+
+    /// Like [`Self::start`], for a publish whose lease is renewed, so that it has its whole timeout.
+    pub(crate) fn start_renewed(
+        self,
+        now: Monotonic,
+        limits: PublishLimits,
+        route: Route,
+    ) -> Result<(Publish, Pending), Settlement> {
+        let (publish, pending) = self.start(now, limits, route)?;
+        Ok((Publish { deadline: now.plus(limits.deadline), ..publish }, pending))
     }
 
     /// Releases the row unpublished, without counting the attempt.

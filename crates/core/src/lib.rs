@@ -14,7 +14,7 @@
 //! - Outbox: [`relay`] is the state machine that publishes each [`event`] along its [`route`]. It claims rows
 //!   under a [`lease`], classifies each [`outcome`], and records it ([`settle`], [`retry`]). [`leader`] adds
 //!   exclusive mode, `source` the leader of an application's own table, and [`systemic`] shares outages between
-//!   processes.
+//!   processes. [`chain_plan`] chooses the rows of an ordered claim, and [`lanes`] limits those of HTTP destinations.
 //! - Consumer: [`inbox`] applies the [`operation`] in a [`delivery`] once, subject to its [`guard`].
 //!   [`consumer`] adds batching, retries and dead letters, [`filter`] a duplicate cache, and [`declared`] SQL
 //!   consumers. [`offsets`] decides what a consumer of a log may commit, and `verification` whether a consumer has
@@ -28,6 +28,7 @@
 #![warn(missing_docs)]
 
 mod answer;
+pub mod chain_plan;
 pub mod consumer;
 pub mod declared;
 pub mod delivery;
@@ -43,6 +44,7 @@ pub mod guard;
 pub mod idempotency;
 pub mod inbox;
 pub mod json;
+pub mod lanes;
 pub mod leader;
 pub mod lease;
 pub mod offsets;

@@ -67,6 +67,70 @@ pub enum Outcome {
         /// When to check again; `None` if an operator must decide.
         again: Option<Duration>,
     },
+    /// An HTTP receiver gave an answer that neither accepts nor rejects the event.
+    Failed(FailedAnswer),
+}
+
+/// The answer of an [`Outcome::Failed`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailedAnswer {
+    /// The text for the row's `last_error`.
+    pub reason: String,
+    /// The HTTP status.
+    pub status: u16,
+    /// The delay that the receiver requested.
+    pub retry_after: Option<Duration>,
+    /// What the answer says about the call.
+    pub kind: FailureKind,
+}
+
+/// What a [`FailedAnswer`] says about its call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureKind {
+    /// The receiver did nothing.
+    Refused,
+    /// The call may have had its effect.
+    InDoubt,
+    /// The handler has run, and asks for a later retry of this one event.
+    RetryLater,
+    /// The handler could not run, because another transaction has locked the event's marker.
+    NotRun,
+}
+
+/// Who has answered, which decides the wording of a reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Answerer {
+    /// A webhook or an API.
+    Provider,
+    /// The handler of a push.
+    Handler,
+}
+
+impl FailedAnswer {
+    /// Creates the answer. `detail` comes from [`answer_detail`].
+    pub fn new(
+        by: Answerer,
+        kind: FailureKind,
+        status: u16,
+        detail: &str,
+        retry_after: Option<Duration>,
+    ) -> Self {
+        let reason = match (by, kind) {
+            (Answerer::Provider, FailureKind::InDoubt) => FailureReason::Unknown(&by.reason(detail)).into(),
+            (Answerer::Provider | Answerer::Handler, _) => by.reason(detail),
+        };
+        Self { reason, status, retry_after, kind }
+    }
+}
+
+impl Answerer {
+    /// Returns the reason for an answer with this [`answer_detail`].
+    pub fn reason(self, detail: &str) -> String {
+        match self {
+            Self::Provider => FailureReason::Answered(detail).into(),
+            Self::Handler => FailureReason::HandlerFailed(detail).into(),
+        }
+    }
 }
 
 /// A part of a destination that can fail alone.
@@ -144,13 +208,6 @@ pub enum UnknownReason {
     PartitionFailed(String),
     /// The relay stopped waiting, for instance at the end of its drain.
     Abandoned,
-    /// A provider or its gateway reported a server error. The call may still have had an effect.
-    Answered {
-        /// The HTTP status.
-        status: u16,
-        /// The delay that the provider requested.
-        retry_after: Option<Duration>,
-    },
 }
 
 impl fmt::Display for UnknownReason {
@@ -162,12 +219,6 @@ impl fmt::Display for UnknownReason {
             Self::Inconclusive(answer) => write!(formatter, "inconclusive response: {answer}"),
             Self::PartitionFailed(cause) => {
                 write!(formatter, "inconclusive response: {}", FailureReason::PartitionUnavailable(cause))
-            }
-            Self::Answered { status, retry_after: None } => {
-                FailureReason::Answered(&status.to_string()).fmt(formatter)
-            }
-            Self::Answered { status, retry_after: Some(_) } => {
-                FailureReason::Answered(&format!("{status} with Retry-After")).fmt(formatter)
             }
             Self::Abandoned => formatter.write_str("abandoned while waiting for the outcome"),
         }
@@ -182,12 +233,17 @@ const BODY_BYTES_READ: usize = 1024;
 /// A word of at least this length is masked if it has a digit, a slash or an at sign.
 const MASKED_CHARS_MIN: usize = 8;
 
-/// Formats a provider's answer as one line: the status, a `remark` (with its own leading punctuation), and
+/// Returns the reason for a provider's answer; see [`answer_detail`].
+pub fn answer_reason(status: u16, remark: &str, body: &[u8]) -> String {
+    Answerer::Provider.reason(&answer_detail(status, remark, body))
+}
+
+/// Formats an answer as one line: the status, a `remark` (with its own leading punctuation), and
 /// the start of the body.
 ///
 /// Error bodies may echo a key, path or value from the request, so words that look like one are masked.
 /// Masking also removes request ids, so that equal failures get equal reasons.
-pub fn answer_reason(status: u16, remark: &str, body: &[u8]) -> String {
+pub fn answer_detail(status: u16, remark: &str, body: &[u8]) -> String {
     // Authentication errors often quote the credentials.
     let body = if matches!(status, 401 | 407) { &[] } else { body };
     let text = String::from_utf8_lossy(&body[..body.len().min(BODY_BYTES_READ)]);
@@ -207,12 +263,11 @@ pub fn answer_reason(status: u16, remark: &str, body: &[u8]) -> String {
     // In the attempt log, "unknown: " marks a publish that may have arrived. A provider's body must not imitate
     // that.
     let line = line.replace("unknown: ", "unknown ");
-    let answer = match line.char_indices().nth(BODY_CHARS_MAX) {
+    match line.char_indices().nth(BODY_CHARS_MAX) {
         _ if line.is_empty() => format!("{status}{remark}"),
         Some((end, _)) => format!("{status}{remark}{BEFORE_BODY}{}...", &line[..end]),
         None => format!("{status}{remark}{BEFORE_BODY}{line}"),
-    };
-    FailureReason::Answered(&answer).into()
+    }
 }
 
 /// Strips the response body that [`answer_reason`] appended, because logs and `status` must not contain bodies.

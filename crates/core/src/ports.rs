@@ -1,5 +1,6 @@
 //! The traits that database and broker adapters implement. Conformance suites test the rules stated here.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,7 +13,8 @@ use futures_util::stream::FuturesUnordered;
 use crate::delivery::{Message, Receipt};
 use crate::event::{Event, EventId, NewEvent};
 use crate::guard::Progress;
-use crate::lease::{Claim, ClaimRequest, Publish};
+use crate::lanes::Lane;
+use crate::lease::{Claim, ClaimRequest, Publish, Renewal};
 use crate::operation::{Operation, StoredMarker};
 use crate::outcome::Outcome;
 use crate::problem::Problem;
@@ -58,6 +60,8 @@ pub struct Claimed {
     pub deferred: usize,
     /// The amount of a leader's other work that uncovers further rows, such as finishing a scan.
     pub other_steps: usize,
+    /// The lanes of the due rows that the request's quotas did not admit.
+    pub left: BTreeSet<Lane>,
 }
 
 impl Claimed {
@@ -88,6 +92,9 @@ pub trait OutboxStore: Send + Sync {
     /// Records publish results in one transaction, and returns one answer per row in order. A row that no
     /// longer has its token is left unchanged ([`Settled::Fenced`]). Safe to retry after a lost response.
     fn settle(&self, batch: &SettleBatch) -> impl Future<Output = Result<Vec<Settled>, StoreError>> + Send;
+
+    /// Extends the leases of the rows that still have their tokens, and returns for each row, in order, whether it did.
+    fn renew(&self, renewal: &Renewal) -> impl Future<Output = Result<Vec<bool>, StoreError>> + Send;
 
     /// Returns rows with an expired lease to NEW, skipping locked rows. Any relay may call this. A row
     /// becomes DEAD instead if it has reached the attempt limit and the minimum age, and (if the table

@@ -34,9 +34,10 @@ mod settings;
 mod stopping;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::lease::{Claim, ClaimRequest, Publish, PublishId};
+use crate::lease::{Claim, ClaimRequest, Publish, PublishId, Renewal};
 use crate::outcome::Outcome;
 use crate::ports::{Claimed, PublishMode, Readiness, StoreError};
 use crate::route::{DestinationName, Route, RouteTable};
@@ -45,7 +46,7 @@ use crate::systemic::{SystemicFailure, SystemicFailureNote};
 use crate::time::{Monotonic, RandomSource};
 
 pub use order::chains::BEHIND;
-pub use report::{Report, Totals};
+pub use report::{CallTrouble, Report, Totals};
 pub use settings::{DeadHead, Order, RelaySettings};
 pub use stopping::pause::{PAUSE_PREFIX, pause_reason};
 
@@ -58,9 +59,11 @@ use failures::recall::{RecallState, Waits};
 use failures::route_wait::{AwaitedRoute, RouteWaits};
 use failures::stagger::Stagger;
 use failures::unreadable::UnreadableSeries;
+use http::claims::LaneClaims;
 use log_limiter::LogLimiter;
 use order::chains::Chains;
 use order::rewind::Rewind;
+use path::renewer::Renewer;
 use path::sizing::{ClaimLimit, Load, Sizes, Sizing};
 use policy::Policy;
 
@@ -77,6 +80,10 @@ pub enum Input {
     Settled(SettleBatch, Vec<Settled>),
     /// Settling a batch failed, or its outcome is unknown.
     SettleFailed(SettleBatch, StoreError),
+    /// Leases were renewed. The answers say for each row whether it still had its lease.
+    Renewed(Renewal, Vec<bool>),
+    /// A renewal failed, or its outcome is unknown.
+    RenewalFailed(StoreError),
     /// A sweep committed.
     Swept(Swept),
     /// A sweep failed. The engine retries it.
@@ -106,6 +113,8 @@ pub enum Command {
     Publish(PublishId, PublishMode, Publish),
     /// Settle; answer with [`Input::Settled`] or [`Input::SettleFailed`].
     Settle(SettleBatch),
+    /// Renew leases; answer with [`Input::Renewed`] or [`Input::RenewalFailed`].
+    Renew(Renewal),
     /// Sweep; answer with [`Input::Swept`] or [`Input::SweepFailed`].
     Sweep(SweepRequest),
     /// Share systemic failures; answer with [`Input::Trouble`] or [`Input::TroubleUnshared`].
@@ -131,7 +140,7 @@ enum RelayPhase {
 #[derive(Debug)]
 pub struct Relay<D> {
     settings: RelaySettings,
-    routes: RouteTable,
+    routes: Arc<RouteTable>,
     /// The source of jitter and lease tokens.
     draw: D,
     phase: RelayPhase,
@@ -164,6 +173,9 @@ pub struct Relay<D> {
     sizing: Sizing,
     /// Shrinks the claims while payloads are large.
     claim_limit: ClaimLimit,
+    /// Limits the claims to the rows that HTTP destinations can soon start.
+    lane_claims: LaneClaims,
+    renewer: Renewer,
     /// The progress of making postponed rows due early.
     recall: RecallState,
     /// How long rows are postponed during an outage.
@@ -201,14 +213,14 @@ pub struct Relay<D> {
 impl<D: RandomSource> Relay<D> {
     /// Creates an engine that starts with a sweep and a claim.
     pub fn new(settings: RelaySettings, routes: RouteTable, draw: D, now: Monotonic) -> Self {
-        let state_of = |name| DestinationState::new(now, Policy::new(now, routes.limits(name)));
+        let state_of = |name| DestinationState::new(now, Policy::new(routes.limits(name)));
         let destinations = routes.destinations().iter().map(|name| (name.clone(), state_of(name))).collect();
         let poll = settings.shortest_poll();
         let chains = Chains::new(settings.order);
 
         let mut relay = Self {
             settings,
-            routes,
+            routes: Arc::new(routes),
             draw,
             phase: RelayPhase::Running,
             destinations,
@@ -228,7 +240,9 @@ impl<D: RandomSource> Relay<D> {
             backlog: false,
             sizing: Sizing::default(),
             claim_limit: ClaimLimit::default(),
-            recall: RecallState::Impossible,
+            lane_claims: LaneClaims::default(),
+            renewer: Renewer::default(),
+            recall: RecallState::Ready,
             waits: Waits::Short,
             claim_due: now,
             claim_backoff: Backoff::default(),
@@ -268,6 +282,8 @@ impl<D: RandomSource> Relay<D> {
             Input::Outcome(id, outcome) => self.handle_outcome(now, id, outcome),
             Input::Settled(batch, answers) => self.handle_settled(now, &batch, &answers),
             Input::SettleFailed(batch, error) => self.settle_failed(now, batch, error),
+            Input::Renewed(renewal, answers) => self.handle_renewed(&renewal, &answers),
+            Input::RenewalFailed(error) => self.renewal_failed(now, error),
             Input::Swept(swept) => self.handle_swept(now, swept),
             Input::SweepFailed(error) => self.sweep_failed(now, error),
             Input::Trouble(known) => self.merge_shared_failures(now, known),
@@ -336,7 +352,10 @@ impl<D: RandomSource> Relay<D> {
         let exchange = self.route_circuits.exchange_at().filter(|_| running);
         let policy = self.policy_timer().filter(|_| running);
 
-        [claim.filter(|_| running), policy, sweep, exchange, settle, drain].into_iter().flatten().min()
+        [claim.filter(|_| running), policy, sweep, exchange, settle, self.renewal_timer(), drain]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Returns true if the destination's circuit breaker is open, because too many publishes failed in a row.
@@ -378,7 +397,7 @@ impl<D: RandomSource> Relay<D> {
         let order = self.settings.order;
         self.poll = settings.bounded_poll(self.poll);
         self.settings = RelaySettings { order, ..settings.clone() };
-        self.routes = routes;
+        self.routes = Arc::new(routes);
         self.route_circuits.reset_all();
         self.wake_route(AwaitedRoute::Any);
     }
@@ -395,6 +414,7 @@ impl<D: RandomSource> Relay<D> {
         self.start_publishes(now);
         self.rewind(now);
         self.settle(now);
+        self.renew(now);
         self.sweep(now);
         self.handover.expire(now);
         self.claim(now);

@@ -95,7 +95,7 @@ pub struct RouteTable {
 pub struct Limits {
     /// Maximum number of in-flight publishes.
     pub window: usize,
-    /// Maximum wait for an outcome. A publish does not start if its lease would shorten this wait.
+    /// Maximum wait for an outcome. The relay renews the lease meanwhile.
     pub deadline: Duration,
 }
 
@@ -158,7 +158,20 @@ impl RouteTable {
 
     /// Returns whether the event goes to a consumer's HTTP handler, from a queue or straight from the outbox.
     pub(crate) fn is_push(&self, event: &Event, destination: &DestinationName) -> bool {
-        event.pushed_by().is_some() || self.handlers.contains(destination)
+        event.pushed_by().is_some() || self.is_handler(destination)
+    }
+
+    /// Returns whether all calls to the destination are pushes.
+    pub(crate) fn is_handler(&self, destination: &DestinationName) -> bool {
+        self.handlers.contains(destination)
+    }
+
+    /// Returns the destination of rows with this `own` destination and event type, as [`Self::resolve`] finds it.
+    pub(crate) fn destination_of(&self, own: Option<&str>, event_type: &str) -> Option<&DestinationName> {
+        match own {
+            Some(name) => self.names.iter().find(|known| known.as_str() == name),
+            None => self.rules.iter().find(|rule| rule.takes(event_type)).map(|rule| &rule.destination),
+        }
     }
 
     /// Returns whether the event is a push whose attempts the user has limited.
@@ -231,11 +244,17 @@ impl RouteTable {
         rule.and_then(|rule| rule.retry.as_ref()).or_else(of_consumer).or_else(|| self.retry.get(destination))
     }
 
-    /// Returns the highest `attempts_max` and `min_age_before_dead` of all policies, including the `relay`'s.
+    /// Returns the highest `attempts_max` and `min_age_before_dead` of all policies, including the `relay`'s if an
+    /// event can have it.
     pub(crate) fn most_lenient_limits(&self, relay: &RetryPolicy) -> (u32, Duration) {
         let rules = self.rules.iter().filter_map(|rule| rule.retry.as_ref());
+        // From its third claim on, a row that crashes relays is published alone. It must get that chance.
+        let only_pushes = !self.names.is_empty()
+            && self.names.iter().all(|name| self.is_handler(name) && self.retry.contains_key(name));
+        let least =
+            if only_pushes { (3, Duration::ZERO) } else { (relay.attempts_max, relay.min_age_before_dead) };
         rules.chain(self.retry.values()).chain(self.push_retry.values()).fold(
-            (relay.attempts_max, relay.min_age_before_dead),
+            least,
             |(attempts, age), policy| {
                 (attempts.max(policy.attempts_max), age.max(policy.min_age_before_dead))
             },
@@ -281,8 +300,8 @@ impl RouteTable {
         Ok(Route { destination: destination.clone(), key })
     }
 
-    /// Declares that the user has limited the attempts of this consumer's pushes. The success of any event type then
-    /// counts against a failing push, so that the limit also applies to a type that never succeeds.
+    /// Declares that the user has limited the attempts of this consumer's pushes. Every attempt then counts, even in
+    /// an outage.
     pub fn limit_push_attempts(&mut self, consumer: &str, destination: DestinationName) {
         self.limited_pushes.push((consumer.into(), destination));
     }

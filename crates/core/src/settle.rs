@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::answer::Ending;
 use crate::event::{Event, EventId};
-use crate::fencing::{Lease, LeaseToken};
+use crate::fencing::{Lease, LeaseState, LeaseToken};
 use crate::outcome::Proof;
 use crate::time::Monotonic;
 
@@ -164,6 +164,12 @@ impl Settlement {
 
     pub(crate) fn lease_ends(&self) -> Monotonic {
         self.lease.ends
+    }
+
+    /// Returns whether the row is now certainly younger than `age`, if its claim had a lease of this `length`.
+    pub(crate) fn is_younger_than(&self, age: Duration, now: Monotonic, length: Duration) -> bool {
+        let held = length.saturating_sub(self.lease.ends.since(now));
+        self.lease.state == LeaseState::Claimed && self.tries.age.saturating_add(held) < age
     }
 
     pub(crate) fn tries(&self) -> RowTries {

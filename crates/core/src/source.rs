@@ -162,6 +162,14 @@ impl SourceLeader {
         })
     }
 
+    /// Extends the time for which the engine may hold a row of the source table. Returns false if it holds none under this
+    /// claim's token and the leader lease `lease_token`.
+    pub fn extend(&mut self, lease_token: Option<u128>, id: &str, token: u128, until: Monotonic) -> bool {
+        let term = self.term.as_mut().filter(|term| Some(term.lease_token) == lease_token);
+        let held = term.and_then(|term| term.held.get_mut(id)).filter(|held| held.claim_token == token);
+        held.map(|held| held.until = until).is_some()
+    }
+
     /// Makes reads look for skipped rows. Call it before such a row is recorded.
     pub fn expect_skipped_rows(&mut self) {
         if let Some(term) = &mut self.term {

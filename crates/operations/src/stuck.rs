@@ -18,7 +18,10 @@ use consign_store::{Inbox, Outbox};
 
 use crate::{push, reach};
 
+pub(crate) mod next_attempt;
 mod pattern;
+
+use next_attempt::NextAttempt;
 
 /// Commands read at most this many rows of each kind: see [`Outbox::waiting`] and [`Inbox::parked_messages`].
 pub const SAMPLED_MAX: u32 = 10_000;
@@ -87,6 +90,8 @@ pub struct Group {
     pub example: Option<String>,
     /// The types of the events; empty for messages.
     pub(crate) event_types: BTreeSet<String>,
+    /// The first retry, if the members are failed HTTP calls.
+    pub(crate) next_attempt: Option<NextAttempt>,
 }
 
 impl Group {
@@ -129,6 +134,7 @@ impl Groups {
                 group.count += 1;
                 group.example = group.example.take().or(member.example);
                 group.event_types.extend(member.event_types);
+                group.next_attempt = group.next_attempt.into_iter().chain(member.next_attempt).min();
             } else {
                 groups.insert((member.cause, member.target.clone(), pattern), member);
             }
@@ -183,6 +189,7 @@ pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
             age,
             example: trace_id,
             event_types: BTreeSet::new(),
+            next_attempt: None,
         }
     };
     let parked = messages.into_iter().filter_map(|message| match message.reason {
@@ -214,8 +221,19 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
     };
 
     let mut age = event.age;
-    // A push that has only just timed out has not failed yet. The relay stores another reason if the handler runs on.
-    let last_error = event.last_error.filter(|error| !FailureReason::parse(error).is_slow_handler());
+    // A push that has only just timed out has not failed yet. If its row is due again, the handler has run on.
+    let last_error = match (event.last_error, event.due) {
+        (Some(error), due) if FailureReason::parse(&error).is_slow_handler() => {
+            (matches!(due, Due::Since(_)) && !event.claimed)
+                .then(|| FailureReason::OVERDUE_HANDLER.to_string())
+        }
+        (error, _) => error,
+    };
+    let is_call = route.as_ref().is_ok_and(|name| config.providers().any(|(provider, _)| provider == name));
+    let next_attempt = last_error
+        .as_deref()
+        .filter(|_| is_call && !event.claimed)
+        .and_then(|error| NextAttempt::of(error, event.due));
     let (cause, error) = match (&route, last_error) {
         (_, Some(error)) if error == no_rule => (Cause::NoRoute, error),
         // If this service only consumes, the outbox may belong to a relay with a different config.
@@ -258,7 +276,16 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
 
     let target = route.ok().filter(|_| cause != Cause::NoRoute).map(|name| name.to_string());
     let event_types = BTreeSet::from([event.event_type]);
-    Some(Group { target, cause, error, count: 1, age, example: Some(event.event_id), event_types })
+    Some(Group {
+        target,
+        cause,
+        error,
+        count: 1,
+        age,
+        example: Some(event.event_id),
+        event_types,
+        next_attempt,
+    })
 }
 
 /// Returns the handler's own error. Only a push that was tried has the prefix of an unknown outcome, so it is dropped.

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use consign_core::finding::{Finding, Severity};
-use consign_core::lease::ClaimRequest;
+use consign_core::lease::{ClaimRequest, Renewal};
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
@@ -341,6 +341,10 @@ impl<D: Backend> OutboxStore for Outbox<D> {
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let prepared = self.prepared().await?;
         self.reset_if_stale(settle::settle(self.store(), prepared, &batch.into(), None).await)
+    }
+
+    async fn renew(&self, renewal: &Renewal) -> Result<Vec<bool>, StoreError> {
+        self.renew_rows(&renewal.rows().collect::<Vec<_>>(), renewal.length).await
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {

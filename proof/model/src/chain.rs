@@ -2,7 +2,7 @@
 //!
 //! | Action or guard | Production code |
 //! |---|---|
-//! | `Plan` | `ordered_page.sql` and `ordered_chain.sql`, then `plan` (`store/src/outbox/order/plan.rs`) |
+//! | `Plan` | `ordered_page.sql` and `ordered_chain.sql`, then `plan` (`core/src/chain_plan.rs`) |
 //! | `HeldAggregate` | `held` in both files: a SENDING row blocks its aggregate |
 //! | `DeadBlocks` | `dead` in both files, with `on_dead = "block"` |
 //! | `HeadFirst` | `head` is the earliest NEW row, even if it is not due; the chain ends at a row that is not due |

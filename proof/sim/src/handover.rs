@@ -126,6 +126,7 @@ impl Process {
                     let answers = store.settle(log, &batch);
                     Input::Settled(batch, answers)
                 }
+                Command::Renew(_) => unreachable!("only an HTTP call renews its lease"),
                 Command::Sweep(request) => Input::Swept(store.sweep(log, request)),
                 Command::ShareTrouble(notes) => Input::Trouble(store.share_trouble(now, now, &notes)),
                 Command::Report(_) | Command::Stopped => continue,

@@ -27,6 +27,8 @@ pub mod mutants;
 pub mod offsets;
 pub mod options;
 pub mod panics;
+#[cfg(feature = "mutants")]
+mod parallel;
 mod progress;
 pub mod provider;
 mod push;
@@ -34,8 +36,8 @@ pub mod queue;
 pub mod render;
 pub mod report;
 pub mod run;
-#[cfg(any(test, feature = "mutants"))]
-mod scripted;
+#[cfg(feature = "mutants")]
+pub mod scripted;
 pub mod shrink;
 pub mod situation;
 mod source;

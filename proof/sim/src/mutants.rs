@@ -1,13 +1,12 @@
 //! Mutation testing: disables one guard at a time and checks that the simulator then finds a violation.
 
 use std::fmt::{self, Write as _};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
 
 use consign_core::safeguard::{Area, Safeguard, remove};
 
 use crate::guard::StoreGuard;
 use crate::options::{Cut, Options};
+use crate::parallel::map_in_parallel;
 use crate::report::{joined, quoted};
 use crate::run::run_world;
 use crate::scripted::{self, Script};
@@ -17,11 +16,9 @@ use crate::world::World;
 pub const SEEDS_MAX: u64 = 10_000;
 
 /// The safeguards that the scenario of pushes must also detect by itself.
-const OF_PUSHES: [Safeguard; 8] = [
+const OF_PUSHES: [Safeguard; 6] = [
     Safeguard::MinimumAge,
-    Safeguard::UntriedProbe,
-    Safeguard::StrikeCounts,
-    Safeguard::StrikeNeedsSuccess,
+    Safeguard::FailureCounts,
     Safeguard::DeclineIsFinal,
     Safeguard::RetryPause,
     Safeguard::Chain,
@@ -94,31 +91,14 @@ pub fn run_mutants(seeds: u64, threads: usize) -> Vec<Verdict> {
     map_in_parallel(&Mutant::all(), threads, |mutant| run_mutant(*mutant, seeds))
 }
 
-fn map_in_parallel<T: Sync, R: Send>(items: &[T], threads: usize, run: impl Fn(&T) -> R + Sync) -> Vec<R> {
-    let next = AtomicUsize::new(0);
-    let worker = || {
-        let places = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-        places.map_while(|place| Some((place, run(items.get(place)?)))).collect::<Vec<_>>()
-    };
-    let mut results: Vec<(usize, R)> = thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads.max(1)).map(|_| scope.spawn(worker)).collect();
-        workers
-            .into_iter()
-            .flat_map(|worker| worker.join().expect("each seed catches its own panics"))
-            .collect()
-    });
-    results.sort_by_key(|(place, _)| *place);
-    results.into_iter().map(|(_, result)| result).collect()
-}
-
 fn run_mutant(mutant: Mutant, seeds: u64) -> Verdict {
     // Pushes would detect some mutants first, and so hide a gap in the other scenarios.
     let caught = match mutant {
         Mutant::Store(guard) => first_violation(seeds, Some(guard), |_| true, World::run_without_pushes),
         Mutant::Push(rule) => without(rule, || first_violation(seeds, None, |_| true, World::run_pushes)),
         Mutant::Engine(rule) => {
-            if let Some(script) = Script::all().find(|script| script.rule == rule) {
-                return run_script(script);
+            if let Some((script, position)) = Script::of_rule(rule) {
+                return run_script(rule, script, position);
             }
             without(rule, || match rule.area() {
                 Area::General => first_violation(seeds, None, |_| true, World::run_without_pushes),
@@ -133,15 +113,16 @@ fn run_mutant(mutant: Mutant, seeds: u64) -> Verdict {
 }
 
 /// Measures a script with its rule and without it. Only the second result may exceed the script's limit.
-fn run_script(script: &Script) -> Verdict {
-    let with_rule = script.measure();
-    let without_rule = without(script.rule, || script.measure());
+fn run_script(rule: Safeguard, script: &Script, position: usize) -> Verdict {
+    let bound = script.bound(position);
+    let with_rule = script.measure(position);
+    let without_rule = without(rule, || script.measure(position));
 
-    let is_caught = with_rule <= script.limit && script.limit < without_rule;
+    let is_caught = with_rule <= bound.limit && bound.limit < without_rule;
     Verdict {
-        mutant: Mutant::Engine(script.rule),
+        mutant: Mutant::Engine(rule),
         caught: is_caught.then_some((scripted::SEEDS, "P11")),
-        measurement: Some(Measurement { with_rule, without_rule, unit: script.unit }),
+        measurement: Some(Measurement { with_rule, without_rule, unit: bound.unit }),
     }
 }
 

@@ -220,6 +220,7 @@ impl Run<'_> {
         while let Some(command) = self.relays[relay].next_command() {
             let answer = match command {
                 Command::Claim(request) => Input::Claimed(self.store.claim(self.log, &request)),
+                Command::Renew(_) => unreachable!("only an HTTP call renews its lease"),
                 Command::Sweep(request) => Input::Swept(self.store.sweep(self.log, request)),
                 Command::ShareTrouble(notes) => Input::Trouble(self.store.share_trouble(now, now, &notes)),
                 Command::Settle(batch) => {

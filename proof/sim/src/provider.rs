@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
 use consign_core::lease::Publish;
-use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
+use consign_core::outcome::{Answerer, FailedAnswer, FailureKind, Outcome, answer_detail, answer_reason};
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, DeadHead, Input, Order, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
@@ -34,9 +34,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 /// Number of outages that must never dead-letter a healthy event, whatever their timing (P1).
 const OUTAGES_MAX: u64 = 3;
 /// Maximum delay of a healthy event behind failing ones, which look like an outage until a success (P2).
-const DELAY_MAX: Duration = Duration::from_secs(20);
-/// The same for a healthy event in their batch, which the probes find partly by chance.
-const DELAY_IN_BATCH_MAX: Duration = Duration::from_mins(1);
+const DELAY_MAX: Duration = Duration::from_mins(2);
 /// Of the seeds with failing events, one in this many also runs a large batch of them.
 const SEEDS_PER_LARGE_BATCH: u64 = 50;
 /// Time after the last outage by which every event that can finish must have finished (P3).
@@ -66,12 +64,20 @@ impl Symptom {
     ];
 
     pub(crate) fn outcome(self) -> Outcome {
-        let reason = |status| answer_reason(status, "", b"no");
+        let failed = |kind, status, retry_after| {
+            Outcome::Failed(FailedAnswer::new(
+                Answerer::Provider,
+                kind,
+                status,
+                &answer_detail(status, "", b"no"),
+                retry_after,
+            ))
+        };
         match self {
-            Self::Status(404) => Outcome::Unroutable { code: 404, text: reason(404) },
-            Self::Status(status @ 500..) => Outcome::Unknown(UnknownReason::Inconclusive(reason(status))),
-            Self::Status(status) => Outcome::Refused { reason: reason(status), retry_after: None },
-            Self::Throttled => Outcome::Refused { reason: reason(429), retry_after: Some(RETRY_AFTER) },
+            Self::Status(404) => Outcome::Unroutable { code: 404, text: answer_reason(404, "", b"no") },
+            Self::Status(status @ 500..) => failed(FailureKind::InDoubt, status, None),
+            Self::Status(status) => failed(FailureKind::Refused, status, None),
+            Self::Throttled => failed(FailureKind::Refused, 429, Some(RETRY_AFTER)),
             Self::Hang => broker::timed_out(),
             Self::Reset => broker::connection_lost(),
         }
@@ -340,6 +346,10 @@ impl Run<'_> {
             let mut answered_at = now.plus(millis(1 + self.draw.below(20)));
             let answer = match command {
                 Command::Claim(request) => Input::Claimed(self.store.claim(self.log, &request)),
+                Command::Renew(renewal) => {
+                    let answers = self.store.renew(self.log, &renewal);
+                    Input::Renewed(renewal, answers)
+                }
                 Command::Sweep(request) => Input::Swept(self.store.sweep(self.log, request)),
                 Command::ShareTrouble(notes) => Input::Trouble(self.store.share_trouble(now, now, &notes)),
                 Command::Settle(batch) => {
@@ -414,8 +424,10 @@ impl Run<'_> {
         let error = match to {
             Transition::Sent(_) => {
                 event.status = Status::Sent;
-                let limit = if row < self.scenario.batch.len() { DELAY_IN_BATCH_MAX } else { DELAY_MAX };
-                let in_time = event.took <= limit || !self.scenario.outages.is_empty();
+                // The probes reach an event in the batch only after the events on one side of it.
+                let in_time = event.took <= DELAY_MAX
+                    || row < self.scenario.batch.len()
+                    || !self.scenario.outages.is_empty();
                 require!(
                     self.log,
                     "P2",

@@ -10,7 +10,7 @@
 //! | `database`, `chaos` | the relays' transactions, and the faults of the database and the processes |
 //! | `endpoint`, `response` | the handlers with their markers, and what their responses mean to the relay |
 //! | `observer` | what one relay process has claimed, pushed and received; checks its leases and limits |
-//! | `rules` | checks the table of rules in `core/src/relay/http.rs` (P5 to P10) |
+//! | `rules` | checks the table of rules in `core/src/relay/http.rs` (P4 to P10) |
 //! | `results` | checks what becomes of each event (P1 to P3) |
 //! | `slots` | the slots that pushes keep after their timeout |
 

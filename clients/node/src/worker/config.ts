@@ -4,13 +4,10 @@ import type { Session } from "./session.js";
 
 export const KEY_FILE = "webhook.key";
 export const URL_VARIABLE = "DATABASE_URL";
-// consign's defaults have the same distances from its default timeout.
-const LEASE_MARGIN_SECONDS = 15;
+// consign renews the lease while a handler runs, so this is only how long a killed worker's events wait.
+const LEASE_SECONDS = 20;
+// consign's default has the same distance from its default timeout.
 const DRAIN_MARGIN_SECONDS = 5;
-// With consign's usual limit, one worker would claim a whole burst of slow events, and leave the others idle.
-const USUAL_HELD_ROWS = 1000;
-const HELD_ROWS_PER_HANDLER = 16;
-const HELD_ROWS_MIN = 64;
 
 /** The text has no secret. The database's URL is in a variable, and the signing key in a file. */
 export function renderConfig(
@@ -21,7 +18,6 @@ export function renderConfig(
 ): string {
   const timeout = wholeSeconds(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
   const concurrency = options.concurrency ?? DEFAULT_CONCURRENCY;
-  const heldRows = Math.max(HELD_ROWS_MIN, HELD_ROWS_PER_HANDLER * concurrency);
   // Without the option, consign chooses ordered mode, and refuses a table that lacks its index.
   const mode =
     options.ordered === false
@@ -37,9 +33,8 @@ export function renderConfig(
     section("[[outbox]]", { table: "outbox_event", retention_days: options.retentionDays }),
     section("[relay]", {
       ...mode,
-      held_rows: heldRows < USUAL_HELD_ROWS ? heldRows : undefined,
       publish_deadline_seconds: timeout,
-      lease_seconds: timeout + LEASE_MARGIN_SECONDS,
+      lease_seconds: LEASE_SECONDS,
       drain_seconds: timeout + DRAIN_MARGIN_SECONDS,
     }),
     section("[[consumer]]", {

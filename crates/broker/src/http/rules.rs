@@ -14,9 +14,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use consign_core::effect::{Answer, LearntBy, Reply, Verdict};
 use consign_core::event::Event;
-use consign_core::failure::reason::RETRY_LATER_REMARK;
+use consign_core::failure::reason::{DATABASE_FAILING, LOCKED_MARKER, RETRY_LATER_REMARK};
 use consign_core::json::{Json, unmarked};
-use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
+use consign_core::outcome::{Answerer, FailedAnswer, FailureKind, Outcome, answer_detail, answer_reason};
 
 use super::connection::HttpResponse;
 use super::{Credentials, Options, Url, wall_clock};
@@ -280,31 +280,43 @@ pub(super) fn interpret(
         response.answer(verdict, LearntBy::Answer, bytes_max)
     };
     let reason = |remark| answer_reason(status, remark, response.shown_body(options, sent));
+    let failed = |kind, remark| {
+        let by = if is_push { Answerer::Handler } else { Answerer::Provider };
+        let detail = answer_detail(status, remark, response.shown_body(options, sent));
+        Outcome::Failed(FailedAnswer::new(by, kind, status, &detail, retry_after))
+    };
+    let in_doubt = |remark| Reply::Open(failed(FailureKind::InDoubt, remark));
 
     let rule = match find_matching_rule(options, receiver, response, body.as_ref()) {
         Ok(rule) => rule,
-        Err(remark) => return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason(remark)))),
+        Err(remark) => return in_doubt(remark),
     };
 
     let meaning = match (rule, status) {
         (Some(rule), _) => rule.meaning,
         // A proxy, a stub or a catch-all route answers 200 although no handler has run.
         (None, 200..=299) if is_push && options.push_success.is_some_and(|success| success != status) => {
-            let reason = reason(NOT_SUCCESS_REMARK);
-            return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)));
+            return in_doubt(NOT_SUCCESS_REMARK);
         }
         (None, 200..=299) if is_push && response.is_web_page() => {
-            let reason = reason(" with a web page, which must be a proxy's or a login's; check the URL");
-            return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)));
+            return in_doubt(" with a web page, which must be a proxy's or a login's; check the URL");
+        }
+        // No handler can run, so this pauses the type like a 503.
+        (None, 500) if is_push && String::from_utf8_lossy(&response.body).contains(DATABASE_FAILING) => {
+            let detail = answer_detail(status, "", response.shown_body(options, sent));
+            let pause = Some(retry_after.unwrap_or_default());
+            let answer = FailedAnswer::new(Answerer::Handler, FailureKind::InDoubt, status, &detail, pause);
+            return Reply::Open(Outcome::Failed(answer));
         }
         // The handler asks to retry this message later. A limit on all requests comes with 429 or 503.
         (None, 500) if is_push && retry_after.is_some() => {
-            return Reply::Open(Outcome::Doubtful { reason: reason(RETRY_LATER_REMARK), again: retry_after });
+            let has_run = !response.body.starts_with(LOCKED_MARKER.as_bytes());
+            let kind = if has_run { FailureKind::RetryLater } else { FailureKind::NotRun };
+            return Reply::Open(failed(kind, RETRY_LATER_REMARK));
         }
         (None, _) if receiver.is_success(status) => Meaning::Decided(Verdict::Confirmed),
         (None, 302 | SEE_OTHER) if receiver != ReceiverKind::Provider && retry_after.is_none() => {
-            let reason = reason(" (redirects are not followed; check the URL, and exempt it from any login)");
-            return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)));
+            return in_doubt(" (redirects are not followed; check the URL, and exempt it from any login)");
         }
         // A handler rejects a message only with 422. These codes may come from a gateway, so the push is retried.
         (None, 400 | 402 | 409 | 411 | 413..=415 | 431 | 451) if is_push => Meaning::Refused,
@@ -349,15 +361,12 @@ pub(super) fn interpret(
             follow_up: rule.and_then(|rule| rule.event.clone()),
             ..answer(verdict)
         }),
-        Meaning::Refused => Reply::Undone(Outcome::Refused { reason: reason(""), retry_after }),
+        Meaning::Refused => Reply::Undone(failed(FailureKind::Refused, "")),
         Meaning::Unroutable => {
             let text = reason(" (check the URL; redirects are not followed)");
             Reply::Undone(Outcome::Unroutable { code: status, text })
         }
-        Meaning::Unknown if retry_after.is_some() => {
-            Reply::Open(Outcome::Unknown(UnknownReason::Answered { status, retry_after }))
-        }
-        Meaning::Unknown => Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason("")))),
+        Meaning::Unknown => in_doubt(if retry_after.is_some() { " with Retry-After" } else { "" }),
     }
 }
 

@@ -6,6 +6,7 @@ mod proxies;
 use consign_core::effect::Verdict;
 use consign_core::event::{Aggregate, EventId};
 use consign_core::json::Json;
+use consign_core::outcome::{FailedAnswer, FailureKind};
 
 use super::connection::HttpResponse;
 use super::*;
@@ -85,7 +86,10 @@ fn each_status_code_has_its_default_meaning() {
         [301, 307, 308, 404, 405, 410]
     );
     assert_eq!(
-        statuses_where(|reply| matches!(reply, Reply::Undone(Outcome::Refused { .. }))),
+        statuses_where(|reply| matches!(
+            reply,
+            Reply::Undone(Outcome::Failed(FailedAnswer { kind: FailureKind::Refused, .. }))
+        )),
         [401, 403, 407, 421, 425, 429]
     );
     assert_eq!(statuses_where(|reply| matches!(reply, Reply::Open(_))).len(), 900 - 101 - 10 - 6 - 6);
@@ -104,7 +108,7 @@ fn retry_after_is_seconds_or_a_date_by_the_providers_clock() {
         let reply =
             reply(&options("https://pay.example"), &response(429, &[date, ("retry-after", text)], ""));
         assert!(
-            matches!(reply, Reply::Undone(Outcome::Refused { retry_after, .. }) if retry_after == seconds.map(Duration::from_secs)),
+            matches!(reply, Reply::Undone(Outcome::Failed(FailedAnswer { retry_after, .. })) if retry_after == seconds.map(Duration::from_secs)),
             "{text}"
         );
     }

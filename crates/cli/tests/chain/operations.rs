@@ -21,6 +21,7 @@ mod own_consumers;
 mod pasting;
 mod pause;
 mod purge;
+mod push_policy;
 mod push_settings;
 pub mod pushes;
 mod readiness;

@@ -36,7 +36,9 @@ pub fn read(
 ) -> Option<Options> {
     let key = |key: &str| format!("{section}.{key}");
     let url = read_url(checker, &key("url"), raw.url.take());
-    let deadline = read_deadline(checker, &key("deadline_seconds"), raw.deadline_seconds, relay);
+    let deadline = raw.deadline_seconds.map_or(relay.publish.deadline, |seconds| {
+        checker.seconds(&key("deadline_seconds"), seconds, 1..=3600)
+    });
     // Stand-in values let validation continue and report the remaining errors.
     let second_copy = read_duplicates(checker, section, &raw, deadline).unwrap_or(SecondCopy::Harmful);
     let mut options = Options::new(url.or_else(|| "https://unknown.invalid".parse().ok())?, second_copy);
@@ -144,29 +146,6 @@ fn read_url(checker: &mut Checker<'_>, key: &str, text: Option<String>) -> Optio
             None
         }
     }
-}
-
-/// Returns the timeout of a request, which must end before the relay's lease does.
-fn read_deadline(
-    checker: &mut Checker<'_>,
-    key: &str,
-    seconds: Option<u64>,
-    relay: &RelaySettings,
-) -> Duration {
-    let Some(seconds) = seconds else { return relay.publish.deadline };
-    let deadline = checker.seconds(key, seconds, 1..=3600);
-    let lease = relay.lease.as_secs();
-    let needed = (deadline + relay.publish.margin).as_secs();
-    if needed > lease {
-        checker.reject(
-            key,
-            format!(
-                "a deadline of {seconds} s plus relay.margin_seconds exceeds the lease of {lease} s: raise \
-             relay.lease_seconds to at least {needed}"
-            ),
-        );
-    }
-    deadline
 }
 
 /// Validates `duplicates`, which says what the provider does with a repeated request, together with `key_hours`.

@@ -19,6 +19,9 @@ use crate::checker::Checker;
 use crate::raw::{Raw, RawConsumer, RawDestination};
 use crate::{Config, ConsumerConfig, OutboxConfig};
 
+const BACKOFF_MAX: Duration = Duration::from_mins(15);
+const DEFAULT_ATTEMPTS: u32 = 10;
+
 type RawDestinations = BTreeMap<String, RawDestination>;
 
 /// States ordered mode if a consumer has `ordered = true`.
@@ -98,13 +101,14 @@ pub fn retry_policies(
         let takes_from_consumer = |key: &str| destination_policy.is_none() || is_written(key);
         let mut policy = destination_policy.copied().unwrap_or_default();
         if takes_from_consumer("retry_delay_seconds") {
-            // The delays are those of the consumer's own retries.
-            policy.cap = Duration::from_mins(1);
+            policy.cap = BACKOFF_MAX;
             policy.base = Duration::from_secs(consumer.retry_delay_seconds).min(policy.cap);
             policy.jitter = 0.5;
         }
-        if takes_from_consumer("attempts_max") {
+        if is_written("attempts_max") {
             policy.attempts_max = consumer.attempts_max.try_into().ok()?;
+        } else if destination_policy.is_none() {
+            policy.attempts_max = DEFAULT_ATTEMPTS;
         }
 
         // By default, a push must also reach a minimum age to become DEAD, which protects it in a partial outage.
@@ -121,7 +125,7 @@ pub fn retry_policies(
 }
 
 /// Marks in `routes` the consumers for whose pushes the user has set `attempts_max` or `max_age_seconds`. That
-/// limit then also applies to an event type that never succeeds. See [`RouteTable::limit_push_attempts`].
+/// limit then counts every attempt. See [`RouteTable::limit_push_attempts`].
 pub fn mark_explicit_limits(checker: &Checker<'_>, consumers: &[RawConsumer], routes: &mut RouteTable) {
     for (index, consumer) in consumers.iter().enumerate() {
         let Some((name, destination)) = consumer.name.as_deref().zip(destination_of(consumer)) else {

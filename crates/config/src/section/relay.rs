@@ -9,7 +9,7 @@ use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 
 use super::mode::Mode;
-use crate::broker::RawBroker;
+use crate::broker::{Destinations, RawBroker};
 use crate::checker::Checker;
 use crate::raw::{Raw, RawRelay, milliseconds};
 use crate::{Database, OutboxConfig, StoreConfig};
@@ -29,7 +29,7 @@ pub struct RelayConfig {
     pub exclusive: bool,
     /// Whether the config states the mode.
     pub mode_origin: ModeOrigin,
-    /// Number of partitions across which ordered relays distribute aggregates.
+    /// Number of partitions across which ordered relays distribute aggregates. With 0, any relay takes any aggregate.
     pub partitions: u16,
     /// How long a relay keeps its partitions without renewing the lease.
     pub partition_lease: Duration,
@@ -157,8 +157,18 @@ fn read_order(checker: &mut Checker<'_>, raw: &RawRelay, mode: ModeChoice) -> Or
     }
 }
 
-fn check_consistency(checker: &mut Checker<'_>, settings: &RelaySettings) {
+/// Adapts the relay to its destinations, and checks that its lease suits them.
+pub fn fit_to_destinations(checker: &mut Checker<'_>, relay: &mut RelayConfig, destinations: &Destinations) {
+    let has_only_calls = !destinations.is_empty() && destinations.values().all(|it| it.provider().is_some());
+    // A call takes much longer than a claim, so any relay with a free slot should get it.
+    if has_only_calls && !checker.has("relay.partitions") {
+        relay.partitions = 0;
+    }
+
+    let settings = &relay.settings;
     let PublishLimits { deadline, margin } = settings.publish;
+    // The lease of an HTTP call is renewed, so it only has to last until the call starts.
+    let deadline = if has_only_calls { deadline.min(margin) } else { deadline };
     let lease = settings.lease.as_secs();
     let needed = deadline.as_secs() + margin.as_secs();
     if needed > lease {
@@ -173,7 +183,9 @@ fn check_consistency(checker: &mut Checker<'_>, settings: &RelaySettings) {
             ),
         );
     }
+}
 
+fn check_consistency(checker: &mut Checker<'_>, settings: &RelaySettings) {
     if settings.poll_min > settings.poll_max {
         let low = settings.poll_min.as_millis();
         let high = settings.poll_max.as_millis();

@@ -14,7 +14,6 @@ fn settings_that_could_duplicate_or_lose_a_call_are_rejected() {
         ("duplicates = \"harmful\"", "", "sms.duplicates: required key is missing"),
         ("key_hours = 24", "", "refunds.key_hours: required key is missing"),
         ("key_hours = 24", "key_hours = -1", "-1 is not a duration"),
-        ("key_hours = 24", "key_hours = 24\ndeadline_seconds = 26", "relay.lease_seconds to at least 31"),
         ("key_hours = 24", "key_hours = 24\nheaders.Host = 'other'", "cannot set header \"Host\""),
         ("key_hours = 24", "key_hours = 24\nauth = '${PAY}'", "PAY"),
         ("event_type = \"*\"", "event_type = \"Refund*\"", "\"SmsSent\" has no route"),

@@ -52,7 +52,7 @@ pub(super) async fn check_cutoff(
         Ok(Err(error)) => error.to_string(),
         Err(_) => "the database did not answer in time".into(),
     };
-    // This outcome uses up no attempt, and does not open the handler's circuit.
+    // This outcome uses up no attempt, and does not pause the destination.
     let reason = format!("not sent, because the cut-off of the handler's markers cannot be read: {error}");
     Err(Outcome::Doubtful { reason, again: Some(Duration::from_secs(1)) })
 }

@@ -3,12 +3,11 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use consign_broker::http::slots::KeptSlot;
 use consign_core::event::EventId;
 use consign_core::outcome::{Outcome, UnknownReason};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::task::JoinHandle;
 
 /// The pushes of one outbox that keep a slot, until the relay asks for their outcome. The slots bound their number.
@@ -17,7 +16,7 @@ pub(super) struct LatePushes(Arc<Mutex<HashMap<EventId, oneshot::Receiver<Outcom
 
 impl LatePushes {
     /// Holds the `slot` until the task of the `call` has ended, even if the relay stops earlier.
-    pub fn follow(&self, event: EventId, call: JoinHandle<Option<Outcome>>, slot: KeptSlot) {
+    pub fn follow(&self, event: EventId, call: JoinHandle<Option<Outcome>>, slot: OwnedSemaphorePermit) {
         let (to_relay, outcome) = oneshot::channel();
         self.lock().insert(event.clone(), outcome);
 

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use consign_core::event::EventId;
-use consign_core::lease::{Claim, ClaimRequest, Publish};
-use consign_core::outcome::{NO_SUBSCRIBER, Outcome};
+use consign_core::lease::{Claim, ClaimRequest, Publish, Renewal};
+use consign_core::outcome::{FailedAnswer, FailureKind, NO_SUBSCRIBER, Outcome};
 use consign_core::ports::{
     Claimed, ClaimedEvents, Destination, OutboxStore, PublishMode, Readiness, ReportOutcome, StoreError,
 };
@@ -159,6 +159,10 @@ impl<S: OutboxStore> OutboxStore for MeasuredStore<S> {
         Ok(answers)
     }
 
+    async fn renew(&self, renewal: &Renewal) -> Result<Vec<bool>, StoreError> {
+        self.store.renew(renewal).await
+    }
+
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
         self.store.sweep(request).await
     }
@@ -295,8 +299,10 @@ impl<'a, D> MeasuredPublish<'a, D> {
             Outcome::Unroutable { code: NO_SUBSCRIBER, .. } if !self.needs_subscriber => CONFIRMED,
             Outcome::Unroutable { .. } => UNROUTABLE,
             Outcome::Rejected { .. } | Outcome::Declined { .. } => REJECTED,
-            Outcome::Refused { .. } | Outcome::PartRefused { .. } => REFUSED,
-            Outcome::Unknown(_) | Outcome::Doubtful { .. } => UNKNOWN,
+            Outcome::Refused { .. }
+            | Outcome::PartRefused { .. }
+            | Outcome::Failed(FailedAnswer { kind: FailureKind::Refused, .. }) => REFUSED,
+            Outcome::Unknown(_) | Outcome::Doubtful { .. } | Outcome::Failed(_) => UNKNOWN,
         };
         if let (Outcome::Confirmed(_), Some(created)) = (outcome, self.created_at_micros) {
             self.destination.delay.observe(self.destination.database_clock.age(created));

@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use consign_core::finding::{Finding, Severity};
-use consign_core::lease::ClaimRequest;
+use consign_core::lease::{ClaimRequest, Renewal};
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::relay::{Order, RelaySettings};
@@ -254,6 +254,13 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
         match self {
             Self::Competing(_) | Self::Ordered(..) => self.table().settle(batch).await,
             Self::Exclusive(exclusive) => of_leader!(exclusive.settle(batch).await),
+        }
+    }
+
+    async fn renew(&self, renewal: &Renewal) -> Result<Vec<bool>, StoreError> {
+        match self {
+            Self::Competing(_) | Self::Ordered(..) => self.table().renew(renewal).await,
+            Self::Exclusive(exclusive) => of_leader!(exclusive.renew(renewal).await),
         }
     }
 

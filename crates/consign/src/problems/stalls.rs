@@ -11,7 +11,7 @@ use std::iter::once;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use consign_core::lease::ClaimRequest;
+use consign_core::lease::{ClaimRequest, Renewal};
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
@@ -181,6 +181,10 @@ impl<B: Backend> OutboxStore for WatchedOutbox<B> {
             }
         }
         result
+    }
+
+    async fn renew(&self, renewal: &Renewal) -> Result<Vec<bool>, StoreError> {
+        self.outbox.renew(renewal).await
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {

@@ -35,12 +35,9 @@ impl Recalls {
 
     /// Starts the recall that `relay` needs, if any.
     pub(super) fn start(&self, relay: &mut Relay<SystemDraw>, now: Monotonic) {
-        // A recall finds its rows by the text in `last_error`, so the table must have that column. If the column is
-        // also long enough to mark a row as waiting, the engine may postpone rows for longer and rely on a recall.
-        let Some(table) = self.table.as_ref().filter(|table| table.can_recall()) else { return };
-        if table.can_wake() {
-            relay.allow_waking();
-        }
+        // A recall finds its rows by a mark in `last_error`, so that column must be long enough.
+        let Some(table) = self.table.as_ref().filter(|table| table.can_wake()) else { return };
+        relay.allow_waking();
         let Some(recall) = relay.poll_recall(now) else { return };
         let table = table.clone();
         self.running.push(Box::pin(async move {

@@ -9,7 +9,6 @@
 use std::sync::Arc;
 
 use consign_broker::http::Provider;
-use consign_core::relay::RelaySettings;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_store::Backend;
 
@@ -56,7 +55,7 @@ impl HttpDestination {
         of_answers.chain(self.options.lookup.iter().filter_map(|lookup| lookup.event.as_deref()))
     }
 
-    fn check_options(&self, relay: &RelaySettings) -> Result<(), StartError> {
+    fn check_options(&self) -> Result<(), StartError> {
         let Options { url, lookup, allowed, limits, .. } = &self.options;
         let has_misplaced_wildcard = |rule: &&Rule| rule.prefix().unwrap_or(&rule.event_type).contains('*');
         if let Some(Rule { event_type, .. }) = self.rules.iter().find(has_misplaced_wildcard) {
@@ -72,14 +71,6 @@ impl HttpDestination {
         }
         if limits.window == 0 {
             return Err(self.error("`limits.window` allows no request: set it to 1 or more"));
-        }
-        // The relay starts no call that could outlast its lease.
-        let needed = limits.deadline.saturating_add(relay.publish.margin);
-        if needed > relay.lease {
-            return Err(self.error(format!(
-                "`limits.deadline` plus the relay's margin exceeds the lease: raise `RelaySettings::lease` to at \
-                 least {needed:?}"
-            )));
         }
         Ok(())
     }
@@ -117,17 +108,13 @@ impl HttpDestination {
 }
 
 /// Rejects destinations whose events would never be delivered, or would be delivered forever.
-pub(super) fn check(
-    providers: &[HttpDestination],
-    broker_name: Option<&str>,
-    relay: &RelaySettings,
-) -> Result<(), StartError> {
+pub(super) fn check(providers: &[HttpDestination], broker_name: Option<&str>) -> Result<(), StartError> {
     for (index, provider) in providers.iter().enumerate() {
         let is_repeated = providers[..index].iter().any(|earlier| earlier.name == provider.name);
         if is_repeated || broker_name == Some(provider.name.as_str()) {
             return Err(provider.error("another destination has this name: give each a unique name"));
         }
-        provider.check_options(relay)?;
+        provider.check_options()?;
         provider.check_follow_ups(providers, broker_name.is_some())?;
     }
     Ok(())

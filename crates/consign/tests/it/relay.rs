@@ -37,6 +37,10 @@ impl OutboxStore for Empty {
         unreachable!("nothing was claimed")
     }
 
+    async fn renew(&self, _: &consign_core::lease::Renewal) -> Result<Vec<bool>, StoreError> {
+        unreachable!("only an HTTP call renews its lease")
+    }
+
     async fn sweep(&self, _: SweepRequest) -> Result<Swept, StoreError> {
         Ok(Swept::default())
     }

@@ -25,7 +25,7 @@ use crate::failure::FailureVerdict;
 use crate::filter::DuplicateFilter;
 use crate::inbox::{Failed, ProcessError};
 use crate::lease::Publish;
-use crate::outcome::Outcome;
+use crate::outcome::{FailedAnswer, Outcome};
 use crate::ports::{Destination, InboxStore, ParkReason, Parking, PublishMode, StoreError};
 use crate::route::Route;
 #[cfg(feature = "mutants")]
@@ -189,7 +189,7 @@ where
                 ));
                 return self.store_dead_letter(failed, key, report).await;
             }
-            Outcome::Refused { reason: why, .. } => {
+            Outcome::Failed(FailedAnswer { reason: why, .. }) | Outcome::Refused { reason: why, .. } => {
                 self.report_news(&News::NotDead { key, why });
                 return Err(failed);
             }

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::answer::{Answer, Ending, Verdict};
 use crate::event::Event;
-use crate::outcome::{Outcome, Proof, answer_reason};
+use crate::outcome::{Answerer, Outcome, Proof, answer_detail};
 use crate::ports::StoreError;
 use crate::route::DestinationName;
 use crate::safeguard::Safeguard;
@@ -68,6 +68,7 @@ impl Attempt {
         // The fingerprint detects an event id that was used before for a different request.
         let mut request = Fingerprint::new(&self.event, self.terms.second_copy == SecondCopy::Harmless);
         request.is_push |= provider.is_handler();
+        let by = if request.is_push { Answerer::Handler } else { Answerer::Provider };
         let (key, past) = record_start(log, &call, &request).await?;
         let has_earlier_call_in_doubt = matches!(past, Past::Doubted(_));
         if past != Past::Clear {
@@ -89,14 +90,14 @@ impl Attempt {
         };
 
         let (outcome, effect) = match reply {
-            Reply::Decided(answer) => return Ok(self.final_outcome(key, answer)),
+            Reply::Decided(answer) => return Ok(self.final_outcome(by, key, answer)),
             Reply::Invalid(answer) => {
-                (declined(self.answer_record(key, answer), Retry::MayHelp, ""), Effect::RuledOut)
+                (declined(by, self.answer_record(key, answer), Retry::MayHelp, ""), Effect::RuledOut)
             }
             Reply::Stuck(answer) => {
                 let why = ", and stored that failure under the idempotency key, so the effect may have been done: \
                      ask the provider";
-                (declined(self.answer_record(key, answer), Retry::Useless, why), Effect::Possible)
+                (declined(by, self.answer_record(key, answer), Retry::Useless, why), Effect::Possible)
             }
             Reply::Undone(outcome) => (outcome, Effect::RuledOut),
             Reply::Open(outcome) => (outcome, Effect::Possible),
@@ -149,11 +150,11 @@ impl Attempt {
     }
 
     /// Builds the outcome of a final answer, which also covers all earlier calls.
-    fn final_outcome(&self, key: String, answer: Answer) -> Outcome {
+    fn final_outcome(&self, by: Answerer, key: String, answer: Answer) -> Outcome {
         let ending = Ending { conclusive: true, ..self.answer_record(key, answer) };
         match ending.answer.verdict {
             Verdict::Confirmed => Outcome::Confirmed(Proof::Answered(Arc::new(ending))),
-            Verdict::Rejected => declined(ending, Retry::Useless, ""),
+            Verdict::Rejected => declined(by, ending, Retry::Useless, ""),
         }
     }
 
@@ -215,8 +216,9 @@ async fn record_end(log: &impl InDoubtLog, call: &OutgoingCall, effect: Effect) 
 }
 
 /// Builds the outcome of a rejection. `explanation` is added to the error text.
-fn declined(ending: Ending, retry: Retry, explanation: &str) -> Outcome {
-    let reason = answer_reason(ending.answer.status.unwrap_or_default(), explanation, &ending.answer.body);
+fn declined(by: Answerer, ending: Ending, retry: Retry, explanation: &str) -> Outcome {
+    let reason =
+        by.reason(&answer_detail(ending.answer.status.unwrap_or_default(), explanation, &ending.answer.body));
     Outcome::Declined { reason, ending: Arc::new(ending), for_good: retry == Retry::Useless }
 }
 

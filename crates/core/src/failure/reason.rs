@@ -26,12 +26,14 @@ const WAITING_FOR_ROUTE: &str = " (waits for the recovery of route ";
 /// Follows the status 500 if a handler asks to retry this one message later.
 pub const RETRY_LATER_REMARK: &str = " and `Retry-After`";
 /// Part of the protocol of the client packages: their answer begins with this text if a push cannot lock its marker.
-const LOCKED_MARKER: &str = "the marker is locked:";
+pub const LOCKED_MARKER: &str = "the marker is locked:";
+/// Their answer contains this text if the inbox's database cannot be reached.
+pub const DATABASE_FAILING: &str = "the database is failing";
 /// The detail of [`FailureReason::Unknown`] after the timeout of a call.
 pub(crate) const NO_RESPONSE: &str = "no response arrived before the deadline";
 /// The details of [`FailureReason::Unknown`] while a push keeps its slot: soon after its timeout, and later.
 pub(crate) const HANDLER_SLOW: &str = "the handler is still running after the timeout";
-pub(crate) const HANDLER_OVERDUE: &str = "the handler has not answered long after the timeout";
+const HANDLER_OVERDUE: &str = "the handler has not answered long after the timeout";
 const EXHAUSTED: &str = "given up after ";
 
 /// The reasons without a detail: the start that identifies each in a short column, and the rest of its text.
@@ -93,6 +95,8 @@ pub enum FailureReason<'a> {
 impl<'a> FailureReason<'a> {
     /// The start of every [`FailureReason::Paused`], for SQL statements.
     pub const PAUSED_PREFIX: &'static str = PAUSED;
+    /// What [`Self::is_slow_handler`] has become once its row is due again.
+    pub const OVERDUE_HANDLER: FailureReason<'static> = FailureReason::Unknown(HANDLER_OVERDUE);
     /// The start of every [`Self::route_mark`].
     pub(crate) const ROUTE_MARK_PREFIX: &'static str = WAITING_FOR_ROUTE;
 
@@ -121,17 +125,7 @@ impl<'a> FailureReason<'a> {
             .unwrap_or(Self::Other(text))
     }
 
-    /// Returns the text of [`FailureReason::DestinationSlow`] with the names by which a recall finds rows.
-    pub(crate) fn surplus_of(destination: &str, event_type: Option<&str>) -> String {
-        match event_type {
-            Some(event_type) => {
-                format!("{}: {destination}, for event type {event_type}", Self::DestinationSlow)
-            }
-            None => format!("{}: {destination}", Self::DestinationSlow),
-        }
-    }
-
-    /// Returns the end of the reason of a row that waits until an HTTP destination recovers.
+    /// Returns the end of the reason of a retry that starts early once its HTTP destination works.
     pub(crate) fn waiting_mark(destination: &str) -> String {
         format!("{WAITING}{destination})")
     }
@@ -151,6 +145,11 @@ impl<'a> FailureReason<'a> {
     pub fn split_waiting_mark(text: &str) -> (&str, &str) {
         let start = text.rfind(WAITING).max(text.rfind(WAITING_FOR_ROUTE)).filter(|_| text.ends_with(')'));
         text.split_at(start.unwrap_or(text.len()))
+    }
+
+    /// Returns whether a success at the row's HTTP destination ends its wait.
+    pub fn starts_early(text: &str) -> bool {
+        Self::split_waiting_mark(text).1.starts_with(WAITING)
     }
 
     /// Returns the failure behind a reason that only quotes one.
@@ -196,7 +195,7 @@ impl<'a> FailureReason<'a> {
         cause.http_status() == Some(429) || is_retry_later && !cause.is_locked_marker()
     }
 
-    /// Returns the reason as it applies to a push, where an error status means that the handler has failed.
+    /// Returns the reason as it applies to a push. Earlier releases stored some with the wording for a provider.
     #[must_use]
     pub fn of_push(self) -> Self {
         let cause = if let Self::Unknown(cause) = self { Self::parse(cause) } else { self };
@@ -291,7 +290,7 @@ mod tests {
 
     #[test]
     fn a_429_is_not_called_a_failure_and_its_earlier_text_is_still_read() {
-        let text = Answered("429").of_push().to_string();
+        let text = HandlerFailed("429").to_string();
 
         assert_eq!(text, "the handler answered with status 429");
         for stored in [text.as_str(), "the handler failed with status 429"] {

@@ -200,7 +200,7 @@ impl Leader {
         }
 
         // The query leaves out the types whose destination is unavailable or paused, and those may have due rows.
-        reading.has_skipped_rows |= !request.stalled_types.is_empty();
+        reading.has_skipped_rows |= !request.stalled_types.is_empty() || request.is_filtered();
         let Pass { cursor: after, horizon, .. } = reading.pass;
         let may_repeat = reading.may_repeat;
         let mut excluded: Vec<i64> = reading.returned.iter().copied().collect();

@@ -91,7 +91,6 @@ impl DestinationState {
     pub(crate) fn queue(&mut self, claim: Claim, route: Route) {
         self.waiting_weight += claim.weight();
         self.waiting.push_back((claim, route));
-        self.policy.record_queued();
     }
 
     pub(crate) fn dequeue(&mut self) -> Option<(Claim, Route)> {
@@ -194,7 +193,7 @@ mod tests {
     }
 
     fn queued(payloads: &[usize]) -> DestinationState {
-        let mut destination = DestinationState::new(NOW, Policy::new(NOW, None));
+        let mut destination = DestinationState::new(NOW, Policy::new(None));
         for bytes in payloads {
             let (claim, route) = claim(*bytes);
             destination.queue(claim, route);

@@ -3,6 +3,7 @@
 pub(super) mod claimer;
 pub(super) mod judge;
 pub(super) mod publisher;
+pub(super) mod renewer;
 pub(super) mod settler;
 pub(super) mod sizing;
 pub(super) mod sweeper;

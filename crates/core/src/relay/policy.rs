@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::lease::{Claim, PublishId, PublishLimits};
 use crate::outcome::Outcome;
-use crate::ports::{Claimed, PublishMode};
+use crate::ports::PublishMode;
 use crate::route::{DestinationName, Limits, Route};
 use crate::time::{Monotonic, RandomSource};
 
@@ -24,10 +24,10 @@ pub(crate) enum Policy {
 
 impl Policy {
     /// Only an HTTP destination has `limits` of its own.
-    pub(crate) fn new(now: Monotonic, limits: Option<Limits>) -> Self {
+    pub(crate) fn new(limits: Option<Limits>) -> Self {
         match limits {
             None => Self::Broker(Box::default()),
-            Some(limits) => Self::Http(Box::new(HttpPolicy::new(now, limits))),
+            Some(limits) => Self::Http(Box::new(HttpPolicy::new(limits))),
         }
     }
 
@@ -42,29 +42,15 @@ impl Policy {
         }
     }
 
-    /// Discards what the policy has measured too long ago.
     pub(crate) fn expire(&mut self, now: Monotonic) {
         if let Self::Http(http) = self {
-            http.expire(now);
-        }
-    }
-
-    /// Records the result of a claim that `began` at this time.
-    pub(crate) fn record_claim(&mut self, began: Monotonic, claimed: &Claimed) {
-        if let Self::Http(http) = self {
-            http.record_claim(began, claimed);
-        }
-    }
-
-    pub(crate) fn record_queued(&mut self) {
-        if let Self::Http(http) = self {
-            http.schedule.invalidate();
+            http.expire_kept_slots(now);
         }
     }
 
     pub(crate) fn record_dequeued(&mut self, position: usize) {
         if let Self::Http(http) = self {
-            http.schedule.remove(position);
+            http.record_dequeued(position);
         }
     }
 
@@ -79,8 +65,8 @@ impl DestinationState {
     /// Returns how many rows are worth claiming for this destination.
     pub(crate) fn claim_admission(&self, now: Monotonic) -> Admission {
         match self.policy {
-            // Its probe is an event that has not failed yet, which may lie behind any number of failing ones.
-            Policy::Http(_) if !self.circuit.forbids_probes(now) => Admission::Full,
+            // Its quotas limit the claim (`http/claims.rs`).
+            Policy::Http(_) if !self.circuit.is_unavailable() => Admission::Full,
             Policy::Broker(_) | Policy::Http(_) => self.circuit.admission(now),
         }
     }
@@ -88,22 +74,12 @@ impl DestinationState {
     pub(crate) fn has_open_circuit(&self, now: Monotonic) -> bool {
         match &self.policy {
             Policy::Broker(_) => self.circuit.is_open(now),
-            Policy::Http(http) => self.circuit.is_open(now) || http.has_open_circuit(now),
+            Policy::Http(http) => http.is_down(now),
         }
     }
 }
 
 impl<D: RandomSource> Relay<D> {
-    /// Returns how many rows a claim may add, if the policy of the relay's only destination limits that.
-    pub(crate) fn room_for_claim(&self) -> Option<u32> {
-        let (name, destination) =
-            self.destinations.first_key_value().filter(|_| self.destinations.len() == 1)?;
-        match destination.policy {
-            Policy::Broker(_) => None,
-            Policy::Http(_) => self.room_for_calls(name),
-        }
-    }
-
     /// Queues a claimed row. Releases it instead if the queue is full, and other destinations need the relay's capacity.
     pub(crate) fn queue_claim(&mut self, now: Monotonic, claim: Claim, route: Route) {
         match self.destinations[&route.destination].policy {
@@ -155,7 +131,7 @@ impl<D: RandomSource> Relay<D> {
     pub(crate) fn policy_timer(&self) -> Option<Monotonic> {
         let timer = |destination: &DestinationState| match &destination.policy {
             Policy::Broker(_) => destination.stall_timer().filter(|_| !self.rewind.is_pending),
-            Policy::Http(http) => http.next_timer(),
+            Policy::Http(_) => None,
         };
         // A policy that is being replaced does no work.
         let current = self.destinations.iter().filter(|(name, destination)| {
@@ -174,7 +150,11 @@ impl<D: RandomSource> Relay<D> {
             (Policy::Http(http), Some(limits)) => http.limits = limits,
             _ if !destination.in_flight.is_empty() => return false,
             (policy, _) => {
-                *policy = Policy::new(now, limits);
+                *policy = Policy::new(limits);
+                while let Some((claim, _)) = self.destination(name).dequeue() {
+                    self.push_settlement(now, claim.release(Duration::ZERO, ""));
+                }
+                let destination = self.destination(name);
                 for InFlight { pending, .. } in std::mem::take(&mut destination.suspects) {
                     self.push_settlement(now, pending.release(Duration::ZERO, ""));
                 }

@@ -26,6 +26,21 @@ pub enum Report {
     Unreadable(EventId, String),
     /// A destination's circuit breaker opened.
     CircuitOpened(DestinationName, String),
+    /// HTTP calls are failing. Reported once a minute for each destination and event type.
+    Calls {
+        /// What fails.
+        trouble: CallTrouble,
+        /// Where.
+        destination: DestinationName,
+        /// The id and the type of the last event, unless the whole destination fails.
+        event: Option<(EventId, String)>,
+        /// The status of the last answer.
+        status: Option<u16>,
+        /// The reason of the last failure.
+        why: String,
+    },
+    /// A row's lease has ended during its call, or while it waited for one.
+    LeaseLost(EventId),
     /// A destination became available.
     Available(DestinationName),
     /// A destination became unavailable.
@@ -38,6 +53,21 @@ pub enum Report {
     Unsettled(EventId, &'static str, StoreError),
     /// The named database operation failed.
     Store(&'static str, StoreError),
+}
+
+/// The extent of a [`Report::Calls`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CallTrouble {
+    /// One event fails while others of its type succeed.
+    EventFails,
+    /// One type keeps failing while others succeed.
+    TypeFails,
+    /// The receiver has asked for a pause.
+    TypePaused,
+    /// All recent pushes have failed.
+    EndpointFails,
+    /// All recent calls to a provider have failed.
+    ProviderFails,
 }
 
 /// Counters since the relay started, for metrics and logs. Audits query the database instead.

@@ -3,6 +3,7 @@
 //! | The row | What happens to it |
 //! |---|---|
 //! | must wait for an earlier event of its aggregate, in ordered mode | it stays, or queues in the retry table (`blocked.rs`) |
+//! | exceeds the quota of its lane (`lanes.rs`) | it stays, and the pass ends |
 //! | cannot be read | it is skipped for a while |
 //! | may have crashed earlier leaders | it goes to the retry table (`recovery.rs`) |
 //! | any other | the relay engine gets it |
@@ -23,6 +24,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use crate::lanes::Lane;
 use crate::lease::Claim;
 use crate::ports::Claimed;
 
@@ -56,21 +58,26 @@ pub(super) struct CurrentPage {
     rows_suspected: usize,
     /// The number of rows that go there to keep their order.
     rows_enqueued: usize,
+    /// The lanes of the rows that exceed their quotas, and the number of rows that stay for that reason.
+    left: BTreeSet<Lane>,
+    rows_left: usize,
 }
 
 impl SourceScan<'_> {
     /// Takes the result of a read. In ordered mode, next asks the retry table for earlier events of its aggregates.
-    pub(super) fn on_page(self, page: Page) -> Step {
-        let read = &self.page.read;
+    pub(super) fn on_page(mut self, page: Page) -> Step {
+        let read = &Arc::clone(&self.page.read);
+        self.term.has_left_types_out |= !read.excluded_types.is_empty();
         // `pacing` chooses the size and the time of the next read from this one.
         let may_lack_index = self.table.may_scan_sent_rows() && read.excludes_nothing();
         self.term.pacing.record(self.now, read, &page, may_lack_index);
         self.page.is_full = read.is_filled_by(&page);
         self.page.rows_read = page.rows.len();
         self.page.last = page.last;
-        let rows = page.rows;
+        let rows = self.keep_within_quotas(page.rows);
         // A whole pass without a row would have found every skipped row that is due and still exists.
-        let is_whole_pass = read.after.is_none() && read.excludes_nothing() && !self.page.is_full;
+        let is_whole_pass =
+            read.after.is_none() && read.excludes_nothing() && !self.page.is_full && self.page.rows_left == 0;
         if is_whole_pass && rows.is_empty() && self.term.skipped.begin_cleanup_if_due(self.now) {
             return Step::ForgetSkippedRows;
         }
@@ -80,6 +87,26 @@ impl SourceScan<'_> {
             return Step::FindRetries(ids);
         }
         self.plan_writes(AdmittedRows { rows, enqueued: Vec::new() })
+    }
+
+    /// Drops the rows that exceed their quotas, and in ordered mode the later rows of their aggregates.
+    fn keep_within_quotas(&mut self, mut rows: Vec<Row>) -> Vec<Row> {
+        let Some(quotas) = self.request.quotas.as_deref() else { return rows };
+        let mut check = self.request.quota_check();
+        let mut cut = BTreeSet::new();
+        rows.retain(|row| {
+            let lane = row.event.as_ref().ok().map(|event| Lane::of(event, false));
+            let aggregate = row.key.aggregate.as_ref().filter(|_| self.is_ordered);
+            let is_kept = aggregate.is_none_or(|aggregate| !cut.contains(aggregate))
+                && (lane.as_ref().is_some_and(|lane| quotas.newest.contains(lane))
+                    || check.admits(lane.as_ref()));
+            cut.extend(aggregate.filter(|_| !is_kept).cloned());
+            is_kept
+        });
+        self.page.left = check.into_left();
+        self.page.rows_left =
+            self.page.rows_read.saturating_sub(rows.len()) * usize::from(!self.page.left.is_empty());
+        rows
     }
 
     /// Takes the result of [`Step::ForgetSkippedRows`].
@@ -100,6 +127,7 @@ impl SourceScan<'_> {
         let may_miss_rows = may_miss_late_commits
             || may_have_moved_rows
             || self.table.has_schedule
+            || term.has_left_types_out
             || term.skipped.may_exist
             || term.aggregates.has_overflowed;
         let Some(up_to) = last.clone().filter(|_| may_miss_rows) else { return self.admit_in_order() };
@@ -160,16 +188,18 @@ impl SourceScan<'_> {
         // A pass reads beyond its end only while the next pass waits for sent rows to be deleted.
         let is_next_pass_waiting = self.term.pass.is_over();
         self.advance_pass();
-        let CurrentPage { rows, rows_read, rows_suspected, is_full, .. } = std::mem::take(&mut *self.page);
+        let CurrentPage { rows, rows_read, rows_suspected, is_full, left, rows_left, .. } =
+            std::mem::take(&mut *self.page);
         self.term.recovery.count_transferred(rows_suspected);
         let claims: Vec<Claim> = rows.into_iter().filter_map(|row| self.hold(row)).collect();
 
         let pass = &self.term.pass;
         let may_have_rows_beyond_horizon = pass.horizon.is_some() && pass.phase != PassPhase::InBacklog;
         let has_more_work = is_next_pass_waiting || rows_suspected > 0 || may_have_rows_beyond_horizon;
-        let deferred = rows_read - claims.len();
-        let mut claimed = Claimed { more: is_full || has_more_work, deferred, claims, ..Claimed::default() };
-        if has_more_work && claimed.claims.is_empty() {
+        let deferred = rows_read - claims.len() - rows_left;
+        let mut claimed =
+            Claimed { more: is_full || has_more_work, deferred, claims, left, ..Claimed::default() };
+        if has_more_work && claimed.claims.is_empty() && rows_left == 0 {
             claimed.request_next_claim();
         }
         self.finish(claimed)
@@ -182,8 +212,8 @@ impl SourceScan<'_> {
         pass.rows += self.page.rows.len();
         pass.advance(self.page.last.take(), self.page.is_full, may_use_cursor);
         let has_order = self.table.sequence != Sequence::Absent;
-        if self.page.rows_enqueued > 0 || (has_order && self.page.rows_suspected > 0) {
-            // A transfer skips a row that has changed since the read. Start over, so that no later row overtakes it.
+        if self.page.rows_enqueued + self.page.rows_left > 0 || (has_order && self.page.rows_suspected > 0) {
+            // Rows may have stayed, also if a transfer has found them changed. Start over, so that none is overtaken.
             pass.rewind();
         }
     }

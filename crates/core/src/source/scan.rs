@@ -15,6 +15,7 @@
 
 use std::sync::Arc;
 
+use crate::lanes::Lane;
 use crate::lease::ClaimRequest;
 use crate::ports::Claimed;
 use crate::time::Monotonic;
@@ -31,6 +32,7 @@ use crate::safeguard::Safeguard;
 /// A pass ends early for an aggregate that is no longer blocked, but only after this many events. Otherwise it might
 /// never get past the rows that are still blocked.
 const ROWS_BEFORE_UNBLOCKING: usize = 2000;
+const NEWEST_PAGE_ROWS: u32 = 250;
 
 /// The parts of a leader that choose one step of a claim. A method `on_…` takes the answer to the previous step.
 pub(super) struct SourceScan<'a> {
@@ -105,7 +107,7 @@ impl SourceScan<'_> {
     fn begin_pass(self) -> Step {
         // A backlog takes several reads. They keep the order only up to a *horizon*, the highest sequence as of now.
         let needs_horizon = self.term.pass.has_seen_backlog && self.table.sequence == Sequence::Serial;
-        self.term.begin_pass(self.now, &self.request.stalled_types);
+        self.term.begin_pass(self.now);
         if needs_horizon { Step::FindHorizon } else { self.plan_read() }
     }
 
@@ -134,16 +136,25 @@ impl SourceScan<'_> {
             return self.finish(await_settles());
         }
 
+        // This table cannot be read newest first. The engine gets a large page instead, and passes on its older rows.
+        let quotas = request.quotas.as_deref();
+        let limit =
+            if quotas.is_some_and(|it| !it.newest.is_empty()) { NEWEST_PAGE_ROWS } else { request.limit };
+        let first_calls =
+            quotas.iter().flat_map(|it| &it.except).filter(|lane| !lane.is_retry()).map(Lane::columns);
+        let full_types =
+            first_calls.filter(|(own, _)| own.is_none()).map(|(_, event_type)| event_type.to_owned());
+
         let mut read = Read {
             after: pass.cursor.clone(),
             horizon: pass.horizon.clone(),
             excluded_ids,
-            excluded_types: request.stalled_types.clone(),
+            excluded_types: request.stalled_types.iter().cloned().chain(full_types).collect(),
             excluded_aggregates: term.aggregates.blocked(),
             has_skipped_rows: term.skipped.may_exist,
             expects_medium_rows: term.pacing.expects_medium_rows,
             is_idle: false,
-            limit: request.limit.min(term.pacing.limit()).min(u32::try_from(room).unwrap_or(u32::MAX)),
+            limit: limit.min(term.pacing.limit()).min(u32::try_from(room).unwrap_or(u32::MAX)),
             bytes_max: request.bytes_max,
         };
         read.is_idle = term.pacing.is_idle() && read.excludes_nothing() && !read.has_skipped_rows;

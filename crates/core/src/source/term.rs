@@ -38,6 +38,8 @@ pub(super) struct LeaderTerm {
 
     /// The position of the current scan.
     pub(super) pass: Pass,
+    /// Whether a read of this pass has left out event types.
+    pub(super) has_left_types_out: bool,
     /// The size and the time of the next read.
     pub(super) pacing: Pacing,
 
@@ -91,6 +93,7 @@ impl LeaderTerm {
             lease_token,
             sequence,
             pass: Pass::before_the_first(),
+            has_left_types_out: false,
             pacing: Pacing::default(),
             held: HashMap::new(),
             returned: ReturnedRows::default(),
@@ -147,9 +150,9 @@ impl LeaderTerm {
         }
     }
 
-    /// Begins the next pass. Reads leave out the event types in `stalled_types`, whose destination is unavailable.
-    pub(super) fn begin_pass(&mut self, now: Monotonic, stalled_types: &[String]) {
-        let has_left_rows_out = !self.returned.ids.is_empty() || !stalled_types.is_empty();
+    /// Begins the next pass.
+    pub(super) fn begin_pass(&mut self, now: Monotonic) {
+        let has_left_rows_out = std::mem::take(&mut self.has_left_types_out) || !self.returned.ids.is_empty();
         if self.pass.phase == PassPhase::Complete && !has_left_rows_out {
             self.complete_pass();
         }

@@ -92,6 +92,7 @@ impl Turns {
         // If the source table has asked for another claim at once, keep that request.
         claimed.more |= self.source_result.more;
         claimed.deferred += self.source_result.deferred;
+        claimed.left.append(&mut self.source_result.left);
         claimed.other_steps += self.source_result.other_steps;
     }
 

@@ -10,8 +10,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consign_core::event::{Aggregate, Event, EventId};
-use consign_core::lease::{Claim, ClaimRequest, Publish, PublishId};
-use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Part, Proof, UnknownReason};
+use consign_core::lanes::Lane;
+use consign_core::lease::{Claim, ClaimRequest, Publish, PublishId, Renewal};
+use consign_core::outcome::{
+    Answerer, ChannelId, DeliveryTag, FailedAnswer, FailureKind, Outcome, Part, Proof, UnknownReason,
+};
 use consign_core::ports::{Claimed, PublishMode, Readiness, StoreError};
 use consign_core::relay::{Command, Input, Relay, RelaySettings, Report};
 use consign_core::retry::RetryPolicy;
@@ -174,6 +177,7 @@ pub struct Harness {
     pub settles: VecDeque<SettleBatch>,
     /// Unanswered sweeps.
     pub sweeps: VecDeque<SweepRequest>,
+    pub renewals: VecDeque<Renewal>,
     /// Unanswered exchanges of systemic failures.
     pub shares: VecDeque<Vec<SystemicFailureNote>>,
     pub reports: Vec<Report>,
@@ -191,6 +195,7 @@ impl Harness {
             in_flight: Vec::new(),
             settles: VecDeque::new(),
             sweeps: VecDeque::new(),
+            renewals: VecDeque::new(),
             shares: VecDeque::new(),
             reports: Vec::new(),
             stops: 0,
@@ -260,6 +265,7 @@ impl Harness {
                 Command::Claim(request) => self.claims.push_back(request),
                 Command::Publish(id, mode, publish) => self.in_flight.push(InFlight { id, mode, publish }),
                 Command::Settle(batch) => self.settles.push_back(batch),
+                Command::Renew(renewal) => self.renewals.push_back(renewal),
                 Command::Sweep(request) => self.sweeps.push_back(request),
                 Command::ShareTrouble(notes) => self.shares.push_back(notes),
                 Command::Report(report) => self.reports.push(report),
@@ -481,4 +487,28 @@ impl Harness {
         self.publish(row, outcome);
         self.settle_one()
     }
+}
+
+/// Returns the error answer of a push's handler.
+pub fn answered(kind: FailureKind, status: u16, retry_after: Option<Duration>) -> Outcome {
+    Outcome::Failed(FailedAnswer::new(Answerer::Handler, kind, status, &status.to_string(), retry_after))
+}
+
+/// Chooses among the `due` rows, oldest first, as a store does. Returns them, and the claim's result without its rows.
+pub fn select_rows(
+    request: &ClaimRequest,
+    mut due: Vec<usize>,
+    lane: impl Fn(usize) -> Lane,
+) -> (Vec<usize>, Claimed) {
+    if let Some(quotas) = request.quotas.as_deref().filter(|quotas| quotas.is_filtered()) {
+        due.retain(|id| quotas.reads(&lane(*id)));
+        if !quotas.newest.is_empty() {
+            due.reverse();
+        }
+    }
+    due.truncate(request.limit as usize);
+    let more = due.len() == request.limit as usize;
+    let mut check = request.quota_check();
+    due.retain(|id| request.quotas.is_none() || check.admits(Some(&lane(*id))));
+    (due, Claimed { more, left: check.into_left(), ..Claimed::default() })
 }

@@ -18,9 +18,9 @@ use self::traffic::Traffic;
 enum Rule {
     /// `relay/failures/route_circuit.rs`: a broker cannot route the event.
     RouteCircuit,
-    /// `relay/http/evidence.rs`: an HTTP provider answers with an error.
+    /// `relay/http/judge.rs`: an HTTP provider answers with an error.
     Evidence,
-    /// `relay/http/evidence.rs` for each event type: the handler of a push answers with an error.
+    /// `relay/http/judge.rs` for each event type: the handler of a push answers with an error.
     Push,
     /// `relay/broker/stall.rs`: a broker refuses a row of a source table. A blamed row only loses its place in the order.
     Stall,
@@ -98,6 +98,8 @@ const SCENARIOS: &[Scenario] = &[
         exceptions: &[
             // The run opens the circuit, and the healthy events among it wait for their turn to probe.
             (RouteCircuit, AllFailing, Late),
+            // The same for a provider, whose circuit opens again after each successful probe.
+            (Evidence, SomeFailing, Late),
             // This cannot be told from a full queue without sending every row to the queue's neighbours.
             (Stall, Nothing, Late),
         ],
@@ -109,8 +111,8 @@ const SCENARIOS: &[Scenario] = &[
         has_broken_route: true,
         expected: (Nothing, Prompt),
         exceptions: &[
-            // All event types of a provider share one URL, so their events are compared with each other.
-            (Evidence, AllFailing, Prompt),
+            // All event types of a provider share one URL, so the failing events open its circuit.
+            (Evidence, Nothing, Late),
             // After a minute the rows wait in the retry table, so that the leader need not read them again and again.
             (Stall, AllFailing, Prompt),
             // An unreadable row has no known route.

@@ -119,6 +119,12 @@ fn failure_fix(config: &Config, group: &Group) -> String {
         "add the route key to the `bindings` of a queue in the config and run `consign topology apply`, or correct \
          the `key` of the route; if no queue needs these events, give their route `subscribers = \"optional\"`"
     };
+    if group.next_attempt.is_some() {
+        return format!(
+            "{fix}; the relay retries by itself, or at once after `consign retry {}`",
+            shell_option("--destination", target)
+        );
+    }
     format!("{fix}; the relay retries by itself")
 }
 
@@ -200,8 +206,9 @@ fn describe(
 ) -> RuntimeProblem {
     let example = group.example.as_ref().map(|id| format!(", such as {id:?}")).unwrap_or_default();
     let at_least = if truncated { "at least " } else { "" };
+    let next = group.next_attempt.map(|next| format!("; {next}")).unwrap_or_default();
     let text = format!(
-        "{at_least}{} waiting for up to {} s{example}",
+        "{at_least}{} waiting for up to {} s{example}{next}",
         counted(group.count, noun),
         group.age.as_secs()
     );

@@ -122,9 +122,10 @@ fn failing_pushes_note(config: &Config, group: &Group) -> Option<String> {
         [consumer] => (format!("consumer {consumer:?}"), *consumer),
         several => (format!("consumers {several:?}"), "NAME"),
     };
+    let next = group.next_attempt.map(|next| format!("; {next}")).unwrap_or_default();
     let verb = if group.count == 1 { "waits" } else { "wait" };
     Some(format!(
-        "{subject}: {} of type {} {verb} ({}); fix the handler, and the relay retries by itself, or at once after \
+        "{subject}: {} of type {} {verb} ({}){next}; fix the handler, and the relay retries by itself, or at once after \
          `consign retry {}`; {}",
         counted(group.count, "push"),
         event_types(group),

@@ -15,6 +15,7 @@ use consign_core::failure::FailureReason;
 use consign_core::finding::counted;
 use consign_core::guard::Verdict;
 use consign_core::operation::Operation;
+use consign_core::printed::shell_operand;
 use consign_core::value::Timestamp;
 use consign_store::inbox::trace::{REPLACED, is_provisional};
 use consign_store::outbox::ordered::blockers::{Blocker, BlockerCause};
@@ -26,6 +27,7 @@ use super::marker_age::EventAge;
 use super::report::{Evidence, Handoff, Reason, TraceLines};
 use crate::places::Answer;
 use crate::reach::Reach;
+use crate::stuck::next_attempt::WaitReason;
 
 /// What a provisional marker says about its key. The text follows "was".
 pub const PARTLY_APPLIED: &str = "partly applied: a failed handler committed part of its work; check its effects, and \
@@ -245,6 +247,18 @@ fn may_have_arrived(attempt: &TracedAttempt) -> bool {
         || attempt.detail.as_deref().is_some_and(FailureReason::may_have_arrived)
 }
 
+/// Says why a failed HTTP call waits, and how to end that.
+fn retry_advice(traced: &TracedEvent) -> String {
+    let error = traced.last_error.as_deref().unwrap_or_default();
+    let is_call =
+        FailureReason::starts_early(error) || FailureReason::parse(error).of_push().http_status().is_some();
+    let Some(reason) = WaitReason::of(error).filter(|_| is_call) else { return String::new() };
+    let id = &traced.event_id;
+    // A bare number would name a delivery.
+    let id = if id.parse::<u64>().is_ok() { format!("outbox:{id}") } else { id.clone() };
+    format!("; it runs {reason}, or at once after `consign retry {}`", shell_operand(&id))
+}
+
 /// Reports the row's status, unless the attempts already imply it. `logged` is `None` if they cannot be read.
 fn status_line(
     lines: &mut TraceLines<'_>,
@@ -282,7 +296,10 @@ fn status_line(
         ),
         "NEW" => {
             let comma = if tries.is_empty() { "" } else { "," };
-            let text = format!("waiting for the next attempt, due at the time shown{comma}{tries}{because}");
+            let text = format!(
+                "waiting for the next attempt, due at the time shown{comma}{tries}{because}{}",
+                retry_advice(traced)
+            );
             (Evidence::Missing, due, text)
         }
         "SENDING" => {

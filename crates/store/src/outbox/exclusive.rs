@@ -15,7 +15,9 @@ pub(super) mod unclaimed;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use consign_core::lease::ClaimRequest;
+use consign_core::event::EventId;
+use consign_core::lease::LeaseToken;
+use consign_core::lease::{ClaimRequest, Renewal};
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
 use consign_core::time::Monotonic;
@@ -23,6 +25,7 @@ use futures_util::FutureExt;
 
 use super::Outbox;
 use super::prepared::Prepared;
+use super::relay::lanes::LaneStatement;
 use super::relay::leader_lease::LeaderLease;
 use super::relay::leadership::Leadership;
 use super::relay::settle;
@@ -70,6 +73,8 @@ pub(super) struct LeaderTable {
     /// Selects due ids, with a full scan (0) or from the *bookmark* (1), where the last read ended; see
     /// `relay/bookmark.rs`.
     select_ids: [Sql; 2],
+    /// Like `select_ids`, for a request with quotas.
+    select_lanes: LaneStatement,
     /// Locks the listed rows, and reads them with their checksums.
     lock_rows: Sql,
     /// Like `select_ids`, but reads whole rows.
@@ -167,7 +172,8 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let taking = async {
             let Some(token) = self.leadership.acquire().await? else { return Ok(Claimed::default()) };
             let table = Arc::clone(&table);
-            let taken = if let Some(statements) = table.in_sequence.clone() {
+            let wants_newest = request.quotas.as_ref().is_some_and(|quotas| !quotas.newest.is_empty());
+            let taken = if let Some(statements) = table.in_sequence.clone().filter(|_| !wants_newest) {
                 let leadership = Arc::clone(&self.leadership);
                 sequence::SequenceFetch { leadership, table, statements, request, leader_token: token }
                     .run(self.outbox.store())
@@ -185,6 +191,31 @@ impl<D: Backend> ExclusiveOutbox<D> {
         } else {
             self.outbox.unless_idle(&table.prepared.idle_poll, taking).await
         }
+    }
+
+    /// Extends the leases of claimed rows, and the time for which the leader holds unclaimed ones.
+    pub async fn renew(&self, renewal: &Renewal) -> Result<Vec<bool>, StoreError> {
+        self.renew_rows(&renewal.rows().collect::<Vec<_>>(), renewal.length).await
+    }
+
+    pub(in crate::outbox) async fn renew_rows(
+        &self,
+        rows: &[(&EventId, &LeaseToken)],
+        length: Duration,
+    ) -> Result<Vec<bool>, StoreError> {
+        let now = self.leadership.now();
+        let is_unclaimed = |(id, token): &(&EventId, &LeaseToken)| {
+            self.leadership.leader().extend(now, id.as_str(), token.bits(), length) == Some(false)
+        };
+        let is_renewed: Vec<bool> = rows.iter().map(is_unclaimed).collect();
+        let claimed: Vec<_> = rows
+            .iter()
+            .zip(&is_renewed)
+            .filter(|(_, is_renewed)| !**is_renewed)
+            .map(|(row, _)| *row)
+            .collect();
+        let mut answers = self.outbox.renew_rows(&claimed, length).await?.into_iter();
+        Ok(is_renewed.into_iter().map(|is_renewed| is_renewed || answers.next() == Some(true)).collect())
     }
 
     /// Settles claimed rows under their lease tokens, and unclaimed rows under the leader lease.
@@ -271,6 +302,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let table = LeaderTable {
             leader_lease,
             select_ids: [sql::LEADER_SELECT, sql::LEADER_RESUME].map(text),
+            select_lanes: LaneStatement::default(),
             lock_rows: text(sql::LEADER_LOCK),
             select_rows: [false, true].map(|resumes| render(sql::LEADER_READ, &[(Flag::RESUMES, resumes)])),
             other_claims: text(sql::OWNER_RIVALS),

@@ -1,6 +1,6 @@
 //! Ordered claims, which keep the events of each aggregate in order with any number of relays.
 //!
-//! [`plan`] chooses the rows of one claim. [`share`] distributes partitions among relays.
+//! [`consign_core::chain_plan`] chooses the rows of one claim. [`share`] distributes partitions among relays.
 //!
 //! # Why the order holds
 //!
@@ -29,12 +29,11 @@
 //! that commits late with an earlier `sequence` is published when it becomes visible.
 
 pub(crate) mod findings;
-pub mod plan;
 pub mod share;
 
 use std::collections::HashSet;
-use std::time::Duration;
 
+use consign_core::chain_plan::DEAD_DELAY;
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::Claimed;
 use consign_core::relay::DeadHead;
@@ -158,9 +157,6 @@ pub(crate) fn index_holds_type(shape: &TableShape) -> bool {
 
 /// Maximum number of blocked aggregates reported.
 pub const BLOCKED_MAX: u32 = 100;
-
-/// Interval at which rows blocked by a DEAD event are checked again.
-pub(crate) const DEAD_DELAY: Duration = Duration::from_secs(30);
 
 /// The reason stored for rows released behind a malformed row. Other crates match its prefix.
 const BEHIND_MALFORMED: &str = "an earlier event of its aggregate is DEAD";

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use bytes::Bytes;
-use consign_core::lease::ClaimRequest;
+use consign_core::lease::{ClaimRequest, Renewal};
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::relay::DeadHead;
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
@@ -30,13 +30,14 @@ use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::outbox::order::{OrderSettings, index_columns};
 use crate::outbox::prepared::Prepared;
+use crate::outbox::relay::lanes::LaneStatement;
 use crate::sql::{
-    FOLLOWER_PAGE, FOLLOWER_WAKE, ORDERED_CHAIN, ORDERED_CHAINS, ORDERED_DEFER, ORDERED_DEFER_LOCK,
-    ORDERED_LOCK, ORDERED_PAGE, ORDERED_SCAN, ORDERED_SCAN_CHAINS,
+    FOLLOWER_ANY, FOLLOWER_PAGE, FOLLOWER_WAKE, File, ORDERED_CHAIN, ORDERED_CHAINS, ORDERED_DEFER,
+    ORDERED_DEFER_LOCK, ORDERED_LOCK, ORDERED_PAGE, ORDERED_SCAN, ORDERED_SCAN_CHAINS,
 };
 use crate::table::cache::Cached;
 use crate::table::introspection::TableShape;
-use crate::table::mapping::{Identifier, OutboxMapping};
+use crate::table::mapping::{Identifier, Names, OutboxMapping};
 
 pub mod blockers;
 mod claim;
@@ -46,7 +47,7 @@ mod followers;
 mod partition;
 mod status;
 
-use followers::{FollowerScan, FollowerStatements, can_mark};
+use followers::{FollowerScan, FollowerStatements, FollowerWatch, can_mark};
 
 /// A claim usually reads more rows than it can take, because some will be blocked. From this payload size it does
 /// not, because measuring the extra payloads would be a large part of its cost.
@@ -69,6 +70,7 @@ struct OrderedState {
     statements: Cached<OrderedStatements>,
     held: Mutex<HeldPartitions>,
     scan: Mutex<FollowerScan>,
+    watch: Arc<FollowerWatch>,
     start: first_start::Start,
     /// Whether every row of the last claim had at least [`LARGE_ROW_BYTES`].
     has_large_rows: AtomicBool,
@@ -93,6 +95,10 @@ struct OrderedStatements {
     page: Sql,
     /// Like `page`, but only from the relay's own partitions.
     page_shared: Sql,
+    /// Like those two, for a claim that leaves out lanes.
+    filtered_pages: [LaneStatement; 2],
+    /// What those variants are rendered from.
+    page_template: (File, Names, [(Flag, bool); 2]),
     chains: ChainStatements,
     /// Locks and reads the rows to claim.
     lock: Sql,
@@ -103,6 +109,8 @@ struct OrderedStatements {
     /// Postpones blocked rows for long, and wakes them when their turn comes. `None` if the table lacks the index,
     /// the unique ids or the columns for that, so that blocked rows are postponed only briefly.
     followers: Option<FollowerStatements>,
+    /// Whether an event's end can wake its follower. That needs the row of the event, also after it is sent.
+    wakes_at_end: bool,
 }
 
 /// The statement that reads *chains*: the earliest NEW rows of some aggregates, in order.
@@ -126,6 +134,7 @@ impl<D: Backend> Outbox<D> {
             statements: Cached::default(),
             held: Mutex::default(),
             scan: Mutex::default(),
+            watch: Arc::default(),
             start: first_start::Start::default(),
             has_large_rows: false.into(),
             standing_by: false.into(),
@@ -168,9 +177,23 @@ impl<D: Backend> OrderedOutbox<D> {
         let poll = prepared.idle_poll.clone();
         let statements = self.statements().await?;
         let has_large_rows = self.shared.has_large_rows.load(Ordering::Relaxed);
-        let claiming =
-            claim::OrderedClaim { prepared, statements, settings, fence, leader_token, has_large_rows };
-        let result = self.outbox.unless_idle(&poll, claiming.run(self.outbox.store(), request)).await;
+        let watch = Arc::clone(&self.shared.watch);
+        let to_check = request.quotas.as_ref().filter(|_| statements.wakes_at_end && leader_token.is_none());
+        let to_check = to_check.map(|quotas| watch.take_due(&quotas.finished)).unwrap_or_default();
+        let may_be_idle = to_check.is_empty();
+        let claiming = claim::OrderedClaim {
+            prepared,
+            statements,
+            settings,
+            fence,
+            leader_token,
+            has_large_rows,
+            watch,
+            to_check,
+        };
+        let claiming = claiming.run(self.outbox.store(), request);
+        let result =
+            if may_be_idle { self.outbox.unless_idle(&poll, claiming).await } else { claiming.await };
         let claims = result.iter().flat_map(|claimed| &claimed.claims);
         let smallest = claims.map(|claim| claim.event().payload.as_ref().map_or(0, Bytes::len)).min();
         self.shared.has_large_rows.store(smallest >= Some(LARGE_ROW_BYTES), Ordering::Relaxed);
@@ -199,6 +222,10 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         self.outbox.settle(batch).await
+    }
+
+    async fn renew(&self, renewal: &Renewal) -> Result<Vec<bool>, StoreError> {
+        self.outbox.renew(renewal).await
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
@@ -239,16 +266,19 @@ impl OrderedStatements {
             names.insert("idx_aggregate", index);
         }
 
-        let render = |file, option: Option<Flag>| {
-            let flags = [(Flag::BLOCK, settings.dead == DeadHead::Block), (Flag::REPEATS, ids_may_repeat)];
-            let flags = flags.into_iter().chain(option.map(|flag| (flag, true)));
+        let flags = [(Flag::BLOCK, settings.dead == DeadHead::Block), (Flag::REPEATS, ids_may_repeat)];
+        let render = |file, options: &[Flag]| {
+            let flags = flags.into_iter().chain(options.iter().map(|flag| (*flag, true)));
             Sql::with_flags(dialect, file, &names, shape, prepared.table_flags().chain(flags))
         };
-        let text = |file| render(file, None);
+        let text = |file| render(file, &[]);
+        let has_marks = indexed && !ids_may_repeat && can_mark(shape);
 
         Ok(Self {
             page: text(page),
-            page_shared: render(page, Some(Flag::SHARED)),
+            page_shared: render(page, &[Flag::SHARED]),
+            filtered_pages: Default::default(),
+            page_template: (page, names.clone(), flags),
             chains: if !indexed {
                 ChainStatements::Scanned(text(ORDERED_SCAN_CHAINS))
             } else if !ids_may_repeat && has_lateral(session).await? {
@@ -260,13 +290,24 @@ impl OrderedStatements {
             lock: text(ORDERED_LOCK),
             defer_lock: text(ORDERED_DEFER_LOCK),
             defer: text(ORDERED_DEFER),
-            followers: (indexed && !ids_may_repeat && can_mark(shape)).then(|| FollowerStatements {
-                defer: render(ORDERED_DEFER, Some(Flag::WAKEABLE)),
-                first_page: text(FOLLOWER_PAGE),
-                next_page: render(FOLLOWER_PAGE, Some(Flag::BEHIND)),
-                wake: text(FOLLOWER_WAKE),
+            followers: has_marks.then(|| FollowerStatements {
+                defer: render(ORDERED_DEFER, &[Flag::WAKEABLE]),
+                any: text(FOLLOWER_ANY),
+                first_pages: [text(FOLLOWER_PAGE), render(FOLLOWER_PAGE, &[Flag::LANES])],
+                next_pages: [
+                    render(FOLLOWER_PAGE, &[Flag::BEHIND]),
+                    render(FOLLOWER_PAGE, &[Flag::BEHIND, Flag::LANES]),
+                ],
+                wakes: [text(FOLLOWER_WAKE), render(FOLLOWER_WAKE, &[Flag::LANES])],
             }),
+            wakes_at_end: has_marks && !prepared.deletes_sent,
         })
+    }
+
+    fn render_page(&self, prepared: &Prepared, further: &[(Flag, bool)]) -> Sql {
+        let (file, names, flags) = &self.page_template;
+        let flags = prepared.table_flags().chain(*flags).chain(further.iter().copied());
+        Sql::with_flags(self.page.dialect(), *file, names, &prepared.shape, flags)
     }
 }
 

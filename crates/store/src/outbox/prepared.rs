@@ -22,6 +22,7 @@ use crate::operators::retention::{Keeping, OnSent};
 use crate::outbox::order_index::OrderIndex;
 use crate::outbox::relay::attempts::AttemptLogger;
 use crate::outbox::relay::duplicate_ids::RepeatedIds;
+use crate::outbox::relay::lanes::LaneStatement;
 use crate::outbox::relay::leader_lease::LeaderLease;
 use crate::outbox::relay::read_back::ReadBack;
 use crate::outbox::relay::rejected_rows::RejectedRows;
@@ -55,6 +56,9 @@ pub(crate) struct Prepared {
     pub(crate) claim_select: Sql,
     /// Like `claim_select`, but starts where the last claim ended.
     pub(crate) claim_resume: Sql,
+    /// Like `claim_select`, for a request with quotas.
+    pub(super) claim_lanes: LaneStatement,
+    pub(crate) lease_renew: Sql,
     /// Whether `claim_select` and `claim_resume` also return small payloads. Otherwise `claim_read` fetches them
     /// all.
     pub(crate) claims_whole: bool,
@@ -201,6 +205,8 @@ impl Prepared {
             expired_poll: text(sql::EXPIRED_POLL),
             claim_select: text(sql::CLAIM_SELECT),
             claim_resume: text(sql::CLAIM_RESUME),
+            claim_lanes: LaneStatement::default(),
+            lease_renew: text(sql::LEASE_RENEW),
             claims_whole,
             claim_purpose: if has_pending_index { Purpose::OrderedRead } else { Purpose::Claim },
             labels_publications,
@@ -251,6 +257,12 @@ impl Prepared {
     /// Returns the table's template flags, for rendering further statements that update it.
     pub(crate) fn table_flags(&self) -> impl Iterator<Item = (Flag, bool)> {
         self.table_flags.iter().copied()
+    }
+
+    /// Renders a statement on this table with further flags.
+    pub(crate) fn render(&self, file: sql::File, flags: impl IntoIterator<Item = (Flag, bool)>) -> Sql {
+        let dialect = self.claim_select.dialect();
+        Sql::with_flags(dialect, file, &self.names, &self.shape, self.table_flags().chain(flags))
     }
 
     /// Fits `text` to the column `last_error`; `None` if the text is empty or the column is missing.

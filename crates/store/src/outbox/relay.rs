@@ -3,6 +3,7 @@
 //! | Modules | Job |
 //! |---|---|
 //! | `claim`, `bookmark` | lease due rows, and remember where the next claim starts |
+//! | `lanes`, `renew` | for HTTP calls: leave out the rows that cannot start, and extend the leases of those that run |
 //! | `settle`, `settling` | record the results of publishes, and group them into statements |
 //! | `sweep` | make rows with an expired lease NEW or DEAD |
 //! | `attempts` | write the attempt log |
@@ -16,11 +17,13 @@ pub(super) mod bookmark;
 pub(crate) mod claim;
 pub(crate) mod duplicate_ids;
 pub mod idle;
+pub(super) mod lanes;
 pub(super) mod leader_lease;
 pub(super) mod leadership;
 pub(super) mod read_back;
 pub mod recall;
 pub(crate) mod rejected_rows;
+mod renew;
 pub(super) mod settle;
 pub mod settling;
 pub(super) mod sweep;

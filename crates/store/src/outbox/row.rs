@@ -124,22 +124,6 @@ fn text(column: &str, bytes: Option<Vec<u8>>) -> Result<Option<String>, String> 
         .transpose()
 }
 
-/// Returns how many of the due rows fit `bytes_max`, but at least one. A suspected poison message is always
-/// claimed alone.
-///
-/// `due` holds each row's payload size and whether it is suspected, in claim order.
-pub fn cut(due: &[(u64, bool)], bytes_max: usize) -> usize {
-    if due.first().is_some_and(|&(_, suspect)| suspect) {
-        return 1;
-    }
-    let mut bytes = 0_u64;
-    let fitting = due.iter().take_while(|&&(length, suspect)| {
-        bytes = bytes.saturating_add(length);
-        !suspect && bytes <= bytes_max as u64
-    });
-    fitting.count().max(1).min(due.len())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -154,18 +138,5 @@ mod tests {
 
         assert!(headers(false).is_empty());
         assert_eq!(headers(true), vec![("consign-repeat".to_owned(), "1".to_owned())]);
-    }
-
-    #[test]
-    fn bytes_cut_the_batch_but_never_to_nothing() {
-        assert_eq!(cut(&[(60, false), (40, false), (1, false)], 100), 2);
-        assert_eq!(cut(&[(1000, false), (1, false)], 100), 1);
-        assert_eq!(cut(&[], 100), 0);
-    }
-
-    #[test]
-    fn a_suspected_poison_message_is_claimed_alone_when_it_comes_first() {
-        assert_eq!(cut(&[(1, true), (1, false)], 100), 1);
-        assert_eq!(cut(&[(1, false), (1, false), (1, true), (1, false)], 100), 2);
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use consign_conformance::store::request::{claim, ids, settle, sweeping};
 use consign_conformance::store::settlement::retry;
 use consign_core::ports::OutboxStore;
-use consign_core::relay::failures::recall::{EventTypes, RecallKind};
+use consign_core::relay::failures::recall::RecallKind;
 use consign_core::relay::{BEHIND, DeadHead, Order};
 use consign_core::settle::Settled;
 use consign_store::outbox::relay::recall::Recaller;
@@ -112,7 +112,7 @@ async fn each_postponed_event_gets_its_own_delay(place: Place) {
 async fn a_recall_takes_the_next_events_of_one_destination(place: Place) {
     let site = Site::migrated(place).await;
     for (id, reason, seconds) in
-        [("early", "slow: a", 270), ("late", "slow: a", 280), ("other", "slow: b", 290)]
+        [("early", MARK, 270), ("late", MARK, 280), ("other", " (waits for a successful call to b)", 290)]
     {
         site.insert(id).await;
         let due = site.at(seconds * 1000);
@@ -120,17 +120,19 @@ async fn a_recall_takes_the_next_events_of_one_destination(place: Place) {
     }
     let outbox = site.outbox().await;
 
+    let recaller = Recaller::new(&outbox, Order::Competing);
+    let early = |rows_max, except: &[&str]| RecallKind::Early {
+        rows_max,
+        except: except.iter().map(|&it| it.into()).collect(),
+    };
+    site.update("event_type = 'Mail'").await;
+
+    assert_eq!(recaller.recall(MARK, &early(9, &["Mail"])).await, Ok(0));
     for (limit, id) in [(1, "early"), (9, "late")] {
-        assert_eq!(
-            Recaller::new(&outbox, Order::Competing).recall("slow: a", &RecallKind::Surplus(limit)).await,
-            Ok(1)
-        );
+        assert_eq!(recaller.recall(MARK, &early(limit, &["mail", "Paid"])).await, Ok(1));
         assert_eq!(ids(&claim(&outbox, 9).await), [id]);
     }
-    assert_eq!(
-        Recaller::new(&outbox, Order::Competing).recall("slow: a", &RecallKind::Surplus(9)).await,
-        Ok(0)
-    );
+    assert_eq!(recaller.recall(MARK, &early(9, &[])).await, Ok(0));
 }
 
 async fn a_recovery_wakes_only_the_events_that_wait_for_it(place: Place) {
@@ -140,8 +142,6 @@ async fn a_recovery_wakes_only_the_events_that_wait_for_it(place: Place) {
         ("older", "Paid", marked.as_str(), 290),
         ("newer", "Paid", &marked, 280),
         ("follower", "Paid", &format!("'{BEHIND}'"), 285),
-        ("mail1", "Mail", &marked, 270),
-        ("mail2", "Mail", &marked, 290),
         ("elsewhere", "Paid", "'503 (waits for a successful call to ab)'", 270),
         ("retry-after", "Paid", "'503'", 270),
         ("scheduled", "Paid", "NULL", 270),
@@ -154,16 +154,13 @@ async fn a_recovery_wakes_only_the_events_that_wait_for_it(place: Place) {
     }
     let outbox = site.outbox().await;
     let recaller = Recaller::new(&outbox, Order::PerAggregate { dead: DeadHead::Block });
-    let mails = vec!["Mail".to_owned()];
 
-    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery(EventTypes::Only(mails.clone()))).await, Ok(2));
-    assert_eq!(ids(&claim(&outbox, 9).await), ["mail1", "mail2"]);
-    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery(EventTypes::Except(mails))).await, Ok(3));
-    // SQLite's times have no microseconds, so the relay sorts its rows.
+    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery).await, Ok(3));
+    // SQLite's times have no microseconds.
     if place != Place::File {
         assert_eq!(ids(&claim(&outbox, 9).await), ["older", "newer", "follower"]);
     }
-    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery(EventTypes::Except(Vec::new()))).await, Ok(0));
+    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery).await, Ok(0));
 }
 
 async fn a_recovery_wakes_more_than_one_page_of_events_with_the_same_due_time(place: Place) {
@@ -175,5 +172,5 @@ async fn a_recovery_wakes_more_than_one_page_of_events_with_the_same_due_time(pl
     site.update(&format!("available_at = {}, last_error = '503{MARK}'", site.at(290_000))).await;
     let recaller = Recaller::new(&site.outbox().await, Order::Competing);
 
-    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery(EventTypes::Except(Vec::new()))).await, Ok(5_100));
+    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery).await, Ok(5_100));
 }

@@ -104,6 +104,7 @@ fn run_engine(
                 return (settlement, published_as);
             }
             Command::Claim(_)
+            | Command::Renew(_)
             | Command::Sweep(_)
             | Command::ShareTrouble(_)
             | Command::Report(_)

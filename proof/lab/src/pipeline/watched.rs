@@ -7,8 +7,8 @@ use std::time::Duration;
 use consign::consumer::{Observation, Observe};
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::inbox::{ProcessError, Processed};
-use consign_core::lease::{ClaimRequest, Publish};
-use consign_core::outcome::{Outcome, Proof};
+use consign_core::lease::{ClaimRequest, Publish, Renewal};
+use consign_core::outcome::{FailedAnswer, FailureKind, Outcome, Proof};
 use consign_core::ports::{
     Claimed, ClaimedEvents, Destination, OutboxStore, PublishMode, Readiness, Source, StoreError,
 };
@@ -117,6 +117,10 @@ impl<S: OutboxStore> OutboxStore for Watched<Arc<S>> {
         Ok(answers)
     }
 
+    async fn renew(&self, renewal: &Renewal) -> Result<Vec<bool>, StoreError> {
+        self.inner.renew(renewal).await
+    }
+
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
         self.inner.sweep(request).await
     }
@@ -138,12 +142,13 @@ impl<D: Destination> Destination for Watched<D> {
             Outcome::Confirmed(_) => Action::Confirmed,
             Outcome::Unroutable { .. } => Action::Unroutable,
             Outcome::Declined { .. }
+            | Outcome::Failed(FailedAnswer { kind: FailureKind::Refused, .. })
             | Outcome::Rejected { .. }
             | Outcome::Refused { .. }
             | Outcome::PartRefused { .. } => Action::Refused,
             Outcome::Doubtful { again: Some(_), .. } => Action::Withheld,
             Outcome::Doubtful { again: None, .. } => Action::LeftToOperator,
-            Outcome::Unknown(_) => Action::Unknown,
+            Outcome::Unknown(_) | Outcome::Failed(_) => Action::Unknown,
         };
         self.process.record(self.actor, action, order);
         if matches!(outcome, Outcome::Confirmed(_)) {

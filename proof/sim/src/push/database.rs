@@ -10,6 +10,7 @@ use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition
 use crate::options::Fault;
 use crate::store::{Status, number};
 
+use super::response::Response;
 use super::run::{ProcessId, Run, Step};
 use super::situations::Met;
 
@@ -39,6 +40,10 @@ impl Run<'_> {
                     None => Input::Settled(batch, answers),
                     Some(error) => Input::SettleFailed(batch, error),
                 }
+            }
+            Command::Renew(renewal) => {
+                let answers = if is_applied { self.store.renew(self.log, &renewal) } else { Vec::new() };
+                error.map_or(Input::Renewed(renewal, answers), Input::RenewalFailed)
             }
             Command::Sweep(request) => {
                 let swept = if is_applied { self.sweep(request) } else { Swept::default() };
@@ -88,11 +93,15 @@ impl Run<'_> {
         let answers = self.store.settle(self.log, batch);
         for (settlement, answer) in batch.settlements.iter().zip(&answers) {
             let row = number(settlement.id());
-            let was_pushed =
-                self.process_of(sender).is_some_and(|process| process.observer.has_response(settlement));
-            let has_timed_out =
-                self.process_of(sender).is_some_and(|process| process.observer.has_timed_out(settlement));
-            self.log.met.meet_if(was_pushed && *answer == Settled::Fenced, Met::Fenced);
+            let response =
+                self.process_of(sender).and_then(|process| process.observer.response_of(settlement));
+            self.log.met.meet_if(response.is_some() && *answer == Settled::Fenced, Met::Fenced);
+            // A recall may shorten a backoff, but no delay that the handler or a user's limit has fixed.
+            let has_limit = self.scenario.attempts_max.is_some();
+            let is_fixed = response.is_some_and(|response| {
+                response.requested_wait().is_some()
+                    || has_limit && response.is_attempt(true) && response != Response::TimedOut
+            });
             if *answer != Settled::Applied {
                 continue;
             }
@@ -106,7 +115,7 @@ impl Run<'_> {
                     if !why.is_empty() {
                         event.last_error = Some(why.clone());
                     }
-                    if was_pushed && !has_timed_out {
+                    if is_fixed {
                         event.retry_at = self.log.now.plus(*delay);
                     }
                 }

@@ -2,7 +2,6 @@
 //!
 //! This module checks the invariants that brokers have too, and calls `rules.rs` for those of pushes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,18 +17,16 @@ use crate::require;
 use crate::store::number;
 
 use super::response::Response;
-use super::rules::{Expectations, TypeHistory};
+use super::rules::TypeHistory;
 use super::scenario::{Scenario, TIMEOUT, TYPES_MAX};
+use super::situations::Met;
 use super::slots::KeptSlots;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
     /// Not pushed under this claim. The engine may already have decided to release the row.
     Waiting,
-    Running {
-        id: PublishId,
-        since: Monotonic,
-    },
+    Running(PublishId),
     Answered(Response),
 }
 
@@ -40,9 +37,6 @@ pub(super) struct HeldRow {
     pub event_type: usize,
     pub attempt: u32,
     pub progress: Progress,
-    /// Whether the process has held another row of the aggregate at the same time, which changes the row's turn.
-    pub shares_aggregate: bool,
-    pub expected: Expectations,
     /// Its address distinguishes two claims of one row.
     pub event: Arc<Event>,
     token: u128,
@@ -57,16 +51,14 @@ pub(super) struct Observer<'r> {
     pub held: Vec<HeldRow>,
     pub kept: KeptSlots,
     pub types: [TypeHistory; TYPES_MAX],
-    /// The time and the attempt number of each row's last failure in this process.
-    pub last_failures: BTreeMap<usize, (Monotonic, u32)>,
-    /// Set once a 503 may have paused the endpoint, to the end of the pause that it must have caused.
-    pub endpoint_paused_until: Option<Monotonic>,
-    /// Set after a 429, which must not pause the endpoint, to the time by which the relay must claim again.
-    pub claim_due: Option<Monotonic>,
+    /// The least end of the pause after the first unsent request.
+    pub endpoint_paused_until: Monotonic,
+    pub has_had_unsent_request: bool,
     /// The attempt numbers of the rows in the pending claim. A `Claim` does not show its own.
     pub claimed_attempts: Vec<u32>,
     /// The token and the request time of the pending claim.
     claiming: Option<(u128, Monotonic)>,
+    renewal_began: Monotonic,
     is_settling: bool,
     is_settle_failing: bool,
     pub drain_ends: Option<Monotonic>,
@@ -79,11 +71,11 @@ impl<'r> Observer<'r> {
             held: Vec::new(),
             kept: KeptSlots::default(),
             types: Default::default(),
-            last_failures: BTreeMap::new(),
-            endpoint_paused_until: None,
-            claim_due: None,
+            endpoint_paused_until: Monotonic::default(),
+            has_had_unsent_request: false,
             claimed_attempts: Vec::new(),
             claiming: None,
+            renewal_began: Monotonic::default(),
             is_settling: false,
             is_settle_failing: false,
             drain_ends: None,
@@ -92,7 +84,7 @@ impl<'r> Observer<'r> {
 
     pub fn record_input(&mut self, log: &mut RunLog, input: &Input) {
         match input {
-            Input::Claimed(claimed) => self.record_claim(log, claimed),
+            Input::Claimed(claimed) => self.record_claim(claimed),
             Input::ClaimFailed(_) => self.claiming = None,
             Input::Settled(batch, _) => {
                 self.is_settling = false;
@@ -107,6 +99,19 @@ impl<'r> Observer<'r> {
                 self.is_settling = false;
                 self.is_settle_failing = true;
             }
+            Input::Renewed(renewal, answers) => {
+                log.met.meet_if(answers.contains(&true), Met::Renewed);
+                log.met.meet_if(answers.contains(&false), Met::RenewalRefused);
+                for ((id, token), _) in renewal.rows().zip(answers).filter(|(_, is_renewed)| **is_renewed) {
+                    let held = self
+                        .held
+                        .iter_mut()
+                        .find(|held| (held.row, held.token) == (number(id), token.bits()));
+                    if let Some(held) = held {
+                        held.lease_ends = self.renewal_began.plus(renewal.length);
+                    }
+                }
+            }
             Input::Drain => {
                 self.drain_ends.get_or_insert(log.now.plus(self.scenario.settings.drain));
             }
@@ -114,33 +119,22 @@ impl<'r> Observer<'r> {
         }
     }
 
-    fn record_claim(&mut self, log: &mut RunLog, claimed: &Claimed) {
+    fn record_claim(&mut self, claimed: &Claimed) {
         let (token, asked_at) = self.claiming.take().expect("a reply follows its claim");
-        let first = self.held.len();
         for (claim, attempt) in claimed.claims.iter().zip(std::mem::take(&mut self.claimed_attempts)) {
             let event = Arc::clone(claim.shared_event());
             let event_type: usize = event.event_type.parse().expect("the simulator numbers its types");
-            self.types[event_type].was_claimed = true;
-
-            let mut shares_aggregate = false;
-            for other in self.held.iter_mut().filter(|other| other.event.aggregate.id == event.aggregate.id) {
-                other.shares_aggregate = true;
-                shares_aggregate = true;
-            }
             self.held.push(HeldRow {
                 row: number(&event.id),
                 event_type,
                 attempt,
                 progress: Progress::Waiting,
-                shares_aggregate,
-                expected: Expectations::default(),
                 event,
                 token,
                 lease_ends: asked_at.plus(self.scenario.settings.lease),
                 is_settling: false,
             });
         }
-        self.expect_postponements(log.now, asked_at, first);
     }
 
     /// Checks B3 to B5 and the settlements. A push goes to [`Self::record_push`] once it is really sent.
@@ -150,7 +144,6 @@ impl<'r> Observer<'r> {
                 require!(log, "B3", None, self.claiming.is_none(), "two claims are pending at the same time");
                 require!(log, "B4", None, self.drain_ends.is_none(), "claimed after being asked to stop");
                 require!(log, "B5", None, !self.is_settle_failing, "claimed while settles are failing");
-                self.check_claims_go_on(log);
                 self.claiming = Some((request.token().bits(), log.now));
             }
             Command::Settle(batch) => {
@@ -158,6 +151,7 @@ impl<'r> Observer<'r> {
                 self.is_settling = true;
                 batch.settlements.iter().for_each(|settlement| self.check_settlement(log, settlement));
             }
+            Command::Renew(_) => self.renewal_began = log.now,
             Command::Stopped => {
                 require!(log, "L6", None, self.drain_ends.is_some(), "stopped without being asked");
             }
@@ -173,8 +167,8 @@ impl<'r> Observer<'r> {
         };
 
         let held = &self.held[position];
-        let has_margin = publish.deadline.plus(self.scenario.settings.publish.margin) <= held.lease_ends;
-        require!(log, "I7", row, has_margin, "the deadline violates the lease margin");
+        let has_margin = log.now.plus(self.scenario.settings.publish.margin) <= held.lease_ends;
+        require!(log, "I7", row, has_margin, "pushed within the margin of its lease");
         require!(log, "I11", row, held.progress == Progress::Waiting, "pushed twice under one lease");
         require!(log, "B8", row, self.drain_ends.is_none(), "pushed by a relay that was asked to stop");
         let running = self.running().count();
@@ -189,26 +183,16 @@ impl<'r> Observer<'r> {
         require!(log, "P9", row, timeout == TIMEOUT, "the lease has shortened the timeout to {timeout:?}");
 
         // A row whose lease has expired twice bypasses the queue.
-        if mode == PublishMode::Window {
-            self.check_turn(log, position);
-        }
-        self.check_slot(log, position, mode);
+        self.check_slot(log, position, mode == PublishMode::Window);
         self.check_pauses(log, position);
         self.types[self.held[position].event_type].was_pushed = true;
-        self.held[position].progress = Progress::Running { id, since: log.now };
+        self.held[position].progress = Progress::Running(id);
     }
 
     pub fn record_response(&mut self, log: &mut RunLog, id: PublishId, response: Response) {
-        for position in 0..self.held.len() {
-            if let Progress::Running { id: running, since } = self.held[position].progress
-                && running == id
-            {
-                self.held[position].progress = Progress::Answered(response);
-                if response == Response::TimedOut {
-                    self.keep_slot(log.now, id, position);
-                }
-                return self.expect_consequences(log, position, since, response);
-            }
+        if let Some(position) = self.held.iter().position(|held| held.progress == Progress::Running(id)) {
+            self.held[position].progress = Progress::Answered(response);
+            self.expect_consequences(log, id, position, response);
         }
     }
 
@@ -254,20 +238,16 @@ impl<'r> Observer<'r> {
         require!(log, "B2", None, agrees, "the relay has {leases} leases, but its engine counts {counted}");
     }
 
-    /// Returns whether the settlement records a timeout, after which a recall may bring the row back early.
-    pub fn has_timed_out(&self, settlement: &Settlement) -> bool {
-        self.position_of(settlement)
-            .is_some_and(|position| self.held[position].progress == Progress::Answered(Response::TimedOut))
-    }
-
-    /// Returns whether the settlement records the response to a push.
-    pub fn has_response(&self, settlement: &Settlement) -> bool {
-        self.position_of(settlement)
-            .is_some_and(|position| matches!(self.held[position].progress, Progress::Answered(_)))
+    /// Returns the response that the settlement records.
+    pub fn response_of(&self, settlement: &Settlement) -> Option<Response> {
+        let Progress::Answered(response) = self.held[self.position_of(settlement)?].progress else {
+            return None;
+        };
+        Some(response)
     }
 
     pub fn running(&self) -> impl Iterator<Item = &HeldRow> {
-        self.held.iter().filter(|held| matches!(held.progress, Progress::Running { .. }))
+        self.held.iter().filter(|held| matches!(held.progress, Progress::Running(_)))
     }
 
     fn has_abandoned(&self, now: Monotonic) -> bool {

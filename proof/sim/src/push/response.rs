@@ -8,7 +8,7 @@ use std::time::Duration;
 use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
 use consign_core::event::Event;
 use consign_core::failure::reason::RETRY_LATER_REMARK;
-use consign_core::outcome::{Outcome, Proof, UnknownReason, answer_reason};
+use consign_core::outcome::{Answerer, FailedAnswer, FailureKind, Outcome, Proof, answer_detail};
 use consign_core::route::DestinationName;
 
 use crate::broker;
@@ -60,9 +60,10 @@ impl Response {
         }
     }
 
-    /// Returns whether this is a failure that the event may have caused.
-    pub fn may_be_attempt(self) -> bool {
+    /// Returns whether this is a failed attempt. That depends on whether the user has set a limit.
+    pub fn is_attempt(self, has_limit: bool) -> bool {
         !matches!(self, Self::Accepted | Self::NotSent) && self.requested_wait().is_none()
+            || has_limit && matches!(self, Self::RetryLater(_))
     }
 
     /// Returns the response as it appears in traces.
@@ -83,11 +84,10 @@ impl Response {
     }
 
     pub fn outcome(self, event: &Arc<Event>) -> Outcome {
-        let reason = |status| answer_reason(status, "", b"");
-        let inconclusive = |status| Outcome::Unknown(UnknownReason::Inconclusive(reason(status)));
-        let retry_later = |body| Outcome::Doubtful {
-            reason: answer_reason(500, RETRY_LATER_REMARK, body),
-            again: self.requested_wait(),
+        let failed = |kind, status, remark, body: &[u8]| {
+            let retry_after = self.requested_wait().filter(|wait| !wait.is_zero());
+            let detail = answer_detail(status, remark, body);
+            Outcome::Failed(FailedAnswer::new(Answerer::Handler, kind, status, &detail, retry_after))
         };
         let ending = |status, verdict| {
             Arc::new(Ending {
@@ -103,20 +103,18 @@ impl Response {
         match self {
             Self::Accepted => Outcome::Confirmed(Proof::Answered(ending(204, Verdict::Confirmed))),
             Self::Rejected => Outcome::Declined {
-                reason: reason(422),
+                reason: Answerer::Handler.reason("422"),
                 ending: ending(422, Verdict::Rejected),
                 for_good: false,
             },
-            Self::Error => inconclusive(500),
-            Self::RetryLater(_) => retry_later(b""),
+            Self::Error => failed(FailureKind::InDoubt, 500, "", b""),
+            Self::RetryLater(_) => failed(FailureKind::RetryLater, 500, RETRY_LATER_REMARK, b""),
             Self::MarkerLocked => {
-                retry_later(b"the marker is locked: an earlier attempt may still be running")
+                failed(FailureKind::NotRun, 500, RETRY_LATER_REMARK, b"the marker is locked: try later")
             }
-            Self::RateLimited(retry_after) => Outcome::Refused { reason: reason(429), retry_after },
-            Self::Unavailable(delay) => {
-                Outcome::Unknown(UnknownReason::Answered { status: 503, retry_after: Some(delay) })
-            }
-            Self::BadGateway => inconclusive(502),
+            Self::RateLimited(_) => failed(FailureKind::Refused, 429, "", b""),
+            Self::Unavailable(_) => failed(FailureKind::InDoubt, 503, "", b""),
+            Self::BadGateway => failed(FailureKind::InDoubt, 502, "", b""),
             Self::NotSent => broker::not_connected(),
             Self::ConnectionLost => broker::connection_lost(),
             Self::TimedOut => broker::timed_out(),

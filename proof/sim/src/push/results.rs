@@ -7,19 +7,17 @@ use crate::require;
 use crate::store::Row;
 
 use super::response::Response;
-use super::run::{Process, Run, Step};
+use super::run::{Run, Step};
 use super::scenario::{BUSY_PERIOD, FAULTY_TYPE, Payload, PlannedEvent, QUICK, Scenario, Symptom, TIMEOUT};
 use super::situations::Met;
 
 /// The interval of the healthy events that show a relay that the faulty ones are the cause.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
 /// The time that P2 allows until the first push, in addition to one timeout for each relay. A relay that has seen only a
-/// slow type gives it every slot, and a row that it cannot start may then go to the next such relay.
+/// slow type gives it every slot, so an event of a type that is new to it may wait for a whole handler instead.
 const DELAY_MARGIN: Duration = Duration::from_secs(5);
-/// The time that P3 allows, in addition to the minimum age of a dead letter and the time that the handlers need.
+/// The time that P3 allows for each relay, in addition to the minimum age of a dead letter and the time that the handlers need.
 const LIVENESS_BOUND: Duration = Duration::from_mins(20);
-/// The longest pause of an open circuit.
-const PROBE_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 impl Run<'_> {
     /// Ends the run once all events have ended, and checks P3.
@@ -38,7 +36,14 @@ impl Run<'_> {
         );
 
         // Without healthy traffic, a failing event is indistinguishable from an outage and must wait.
-        if open.iter().any(|row| self.events[*row].plan.payload == Payload::Failing) {
+        // That traffic must not overload a slow handler, whose oldest events would then never run.
+        let is_untried = |row: &usize| {
+            let plan = self.events[*row].plan;
+            plan.event_type == FAULTY_TYPE && plan.aggregate.is_none() && self.store.row(*row).publishes == 0
+        };
+        if open.iter().any(|row| self.events[*row].plan.payload == Payload::Failing)
+            && !open.iter().any(is_untried)
+        {
             self.commit(PlannedEvent {
                 at,
                 event_type: FAULTY_TYPE,
@@ -59,9 +64,14 @@ impl Run<'_> {
         self.log.met.meet_if(follows_retry, Met::FollowedItsAggregate);
 
         let event = &self.events[row];
+        let now = self.elapsed();
+        let is_new_type = event.plan.at <= *self.first_pushes[event.plan.event_type].get_or_insert(now);
         if self.store.row(row).publishes == 0 && event.has_bounded_delay {
             let delay = self.elapsed().saturating_sub(event.plan.at);
-            let bound = self.processes.iter().fold(DELAY_MARGIN, |bound, _| bound + TIMEOUT);
+            let runs =
+                (0..self.scenario.durations.len()).map(|event_type| longest_run(self.scenario, event_type));
+            let wait = runs.filter(|_| is_new_type || self.processes.len() > 1).fold(TIMEOUT, Duration::max);
+            let bound = self.processes.iter().fold(DELAY_MARGIN, |bound, _| bound + wait);
             require!(
                 self.log,
                 "P2",
@@ -72,18 +82,7 @@ impl Run<'_> {
         }
     }
 
-    /// Returns whether a relay may know only one type, and have measured that it is slow. That relay claims only as fast as
-    /// the type's handlers finish, so an event of another type waits behind the whole backlog. P2 has no bound for that.
-    pub(super) fn may_claim_at_slow_pace(&self) -> bool {
-        let is_measured_as_slow = |duration: &Duration| QUICK < *duration && *duration < TIMEOUT;
-        let knows_one_type = |process: &Process| {
-            process.observer.types.iter().filter(|history| history.was_claimed).count() == 1
-        };
-        self.scenario.durations.iter().any(is_measured_as_slow)
-            && self.processes.iter().flatten().any(knows_one_type)
-    }
-
-    /// Checks P7 when a row is claimed: no recall has shortened its backoff or its `Retry-After`.
+    /// Checks P7 when a row is claimed: no recall has shortened a fixed delay.
     pub(super) fn check_retry_is_due(&mut self, row: usize) {
         let early = self.events[row].retry_at.since(self.log.now);
         let is_due = early.is_zero() || self.store.jumped();
@@ -127,10 +126,10 @@ impl Run<'_> {
 
 /// Returns the time since the start by which every event must have ended. The handlers may run one after the other.
 fn liveness_bound(scenario: &Scenario) -> Duration {
-    // If every push of a type times out, its circuit stays open, and each untried event waits for its turn as a probe.
-    let with_pause = |run: Duration| if run > TIMEOUT { run + PROBE_PAUSE_MAX } else { run };
-    let work = scenario.events.iter().map(|event| with_pause(longest_run(scenario, event.event_type)));
-    BUSY_PERIOD + scenario.retry().min_age_before_dead + work.sum::<Duration>() + LIVENESS_BOUND
+    let work = scenario.events.iter().map(|event| longest_run(scenario, event.event_type));
+    // Each relay counts an event's failures for itself.
+    let counting = LIVENESS_BOUND * u32::try_from(scenario.relays).unwrap_or(u32::MAX);
+    BUSY_PERIOD + scenario.retry().min_age_before_dead + work.sum::<Duration>() + counting
 }
 
 /// Returns whether P2 covers the event. Its type must be quick and have no outage, it must wait for no other event of

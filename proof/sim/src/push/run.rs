@@ -23,7 +23,7 @@ use super::endpoint::Marker;
 use super::observer::Observer;
 use super::response::Response;
 use super::results::has_bounded_delay;
-use super::scenario::{CONSUMER, PlannedEvent, Scenario};
+use super::scenario::{CONSUMER, PlannedEvent, Scenario, TYPES_MAX};
 use super::situations::Met;
 
 /// Number of steps without time advancing that counts as an endless loop.
@@ -105,6 +105,8 @@ pub(super) struct Run<'r> {
     pub injections: &'r mut Injections,
     pub log: &'r mut RunLog,
     pub is_finished: bool,
+    /// When each event type was first pushed.
+    pub first_pushes: [Option<Duration>; TYPES_MAX],
     steps: Queue<Step>,
     /// Counts the scheduled steps, so that simultaneous ones keep their order.
     scheduled: u64,
@@ -117,6 +119,7 @@ impl<'r> Run<'r> {
         let checked = RelaySettings { retry: scenario.retry(), ..scenario.settings.clone() };
         Self {
             scenario,
+            first_pushes: [None; TYPES_MAX],
             processes: (0..scenario.relays).map(|_| None).collect(),
             store: SimStore::new(&checked, None),
             events: Vec::new(),
@@ -203,7 +206,7 @@ impl<'r> Run<'r> {
 
         self.events.push(EventState {
             plan,
-            has_bounded_delay: has_bounded_delay(self.scenario, plan) && !self.may_claim_at_slow_pace(),
+            has_bounded_delay: has_bounded_delay(self.scenario, plan),
             marker: Marker::Absent,
             handler_runs: 0,
             failures: 0,
@@ -260,7 +263,11 @@ impl<'r> Run<'r> {
                 Command::Stopped => self.replace(relay, "has stopped"),
                 _ if self.inject(Fault::CrashPoints, 1) => self.replace(relay, "is killed"),
                 Command::Publish(id, mode, publish) => self.push(sender, id, mode, publish),
-                Command::Claim(_) | Command::Settle(_) | Command::Sweep(_) | Command::ShareTrouble(_) => {
+                Command::Claim(_)
+                | Command::Settle(_)
+                | Command::Renew(_)
+                | Command::Sweep(_)
+                | Command::ShareTrouble(_) => {
                     let delay = self.store_delay();
                     self.schedule(delay, Step::Transaction(sender, command));
                 }
@@ -306,7 +313,7 @@ impl<'r> Run<'r> {
             process.engine.keep_slot(now, id);
         }
         process.observer.record_response(self.log, id, response);
-        self.events[row].failures += u32::from(response.may_be_attempt());
+        self.events[row].failures += u32::from(response.is_attempt(self.scenario.attempts_max.is_some()));
         self.feed(sender.relay, Input::Outcome(id, outcome));
     }
 

@@ -103,7 +103,9 @@ impl Scenario {
             _ => RelaySettings { sweep_delay: Duration::ZERO, ..RelaySettings::default() },
         };
         // Idle polls test nothing, and would take most of a run's steps.
-        let settings = RelaySettings { poll_min: millis(50), poll_max: millis(1_000), ..defaults };
+        // With the shorter lease, a slow push needs its renewals.
+        let lease = Duration::from_secs(draw.pick(&[30, 14]));
+        let settings = RelaySettings { lease, poll_min: millis(50), poll_max: millis(1_000), ..defaults };
 
         let types = 1 + draw.index(TYPES_MAX);
         let slow = [1_000, 4_000, 12_000, 20_000, 60_000].map(millis);
@@ -129,13 +131,14 @@ impl Scenario {
         }
     }
 
-    /// Returns the policy that `retry_policies` in `config/src/section/push.rs` derives for a URL.
+    /// Returns the policy that `retry_policies` in `config/src/section/push.rs` derives for a URL, except for a shorter
+    /// backoff, which keeps the runs short.
     pub fn retry(&self) -> RetryPolicy {
         let policy = RetryPolicy {
             base: Duration::from_secs(1),
             cap: Duration::from_mins(1),
             jitter: 0.5,
-            attempts_max: 5,
+            attempts_max: 10,
             ..RetryPolicy::default()
         };
         let limited =

@@ -1,9 +1,7 @@
 //! Follows the handlers of one relay process that outlast their push, for P10.
 //!
-//! - A push has one of `concurrency` *slots*. After its timeout, it *keeps* the slot until its connection answers or
-//!   closes, for five minutes at most.
-//! - If all slots are kept, one extra slot serves the types that keep none. A timeout frees that slot, but its push
-//!   counts as kept.
+//! A push has one of `concurrency` *slots*. After its timeout, it *keeps* the slot until its connection answers or closes,
+//! for five minutes at most.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +16,6 @@ const KEPT_MAX: Duration = Duration::from_mins(5);
 pub(super) struct KeptPush {
     pub row: usize,
     pub event_type: usize,
-    pub is_retry: bool,
 }
 
 #[derive(Debug, Default)]

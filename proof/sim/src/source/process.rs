@@ -192,6 +192,7 @@ impl Scenario<'_> {
                         Err(error) => Input::SettleFailed(batch, error),
                     })
                 }),
+                Command::Renew(_) => unreachable!("only an HTTP call renews its lease"),
                 Command::Sweep(request) => process.spawn(async move |driver| {
                     let swept = driver.run(|environment| environment.sweep(request)).await;
                     Some(swept.map_or_else(Input::SweepFailed, Input::Swept))

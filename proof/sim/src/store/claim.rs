@@ -1,9 +1,11 @@
 //! Claims due rows and sweeps expired leases.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use consign_core::event::REPEAT;
-use consign_core::lease::ClaimRequest;
+use consign_core::lanes::Lane;
+use consign_core::lease::{ClaimRequest, Renewal};
 use consign_core::ports::Claimed;
 use consign_core::relay::{DeadHead, Order};
 use consign_core::settle::{SweepRequest, Swept};
@@ -26,6 +28,8 @@ pub(super) struct Plan {
     pub more: bool,
     /// Number of rows that were postponed.
     pub deferred: usize,
+    /// The lanes of the rows that exceed their quotas.
+    pub left: BTreeSet<Lane>,
 }
 
 impl SimStore {
@@ -82,7 +86,8 @@ impl SimStore {
         repeats: bool,
     ) -> Claimed {
         let now = self.clock(log.now);
-        let mut claimed = Claimed { more: plan.more, deferred: plan.deferred, ..Claimed::default() };
+        let mut claimed =
+            Claimed { more: plan.more, deferred: plan.deferred, left: plan.left, ..Claimed::default() };
         let mut halted = Vec::new();
         let flags = self.guards(StoreGuard::SweepFlags);
 
@@ -133,9 +138,62 @@ impl SimStore {
             log.met.meet_if(row.locked, Met::LockedRowSkipped);
             !row.locked
         });
-        let mut rows: Vec<usize> = free.map(|row| row.number).collect();
-        rows.sort_by_key(|number| (self.rows[*number].available_at, *number));
-        self.cut(rows, request)
+        let mut rows = self.page(free.map(|row| row.number).collect(), request, request.limit as usize);
+        let is_full = !rows.is_empty() && rows.len() == request.limit as usize;
+        let left = self.keep_within_quotas(&mut rows, request, false);
+        let plan = self.cut(rows, request);
+        Plan { more: plan.more || is_full, left, ..plan }
+    }
+
+    /// Returns those of the `due` rows that the request's query reads.
+    pub(super) fn page(&self, mut due: Vec<usize>, request: &ClaimRequest, limit: usize) -> Vec<usize> {
+        due.sort_by_key(|number| (self.rows[*number].available_at, *number));
+        if let Some(quotas) = request.quotas.as_deref().filter(|quotas| quotas.is_filtered()) {
+            due.retain(|number| quotas.reads(&self.rows[*number].lane()));
+            if !quotas.newest.is_empty() {
+                due.reverse();
+            }
+        }
+        due.truncate(limit);
+        due
+    }
+
+    /// Drops the rows that exceed their quotas, and returns their lanes. `in_order`, the later rows of their aggregates go too.
+    pub(super) fn keep_within_quotas(
+        &self,
+        rows: &mut Vec<usize>,
+        request: &ClaimRequest,
+        in_order: bool,
+    ) -> BTreeSet<Lane> {
+        let mut check = request.quota_check();
+        let mut cut = Vec::new();
+        rows.retain(|number| {
+            let row = &self.rows[*number];
+            let aggregate = row.aggregate.filter(|_| in_order);
+            let is_kept = request.quotas.is_none()
+                || aggregate.is_none_or(|it| !cut.contains(&it)) && check.admits(Some(&row.lane()));
+            cut.extend(aggregate.filter(|_| !is_kept));
+            is_kept
+        });
+        check.into_left()
+    }
+
+    /// Extends the leases of the rows that still have their tokens.
+    pub fn renew(&mut self, log: &mut RunLog, renewal: &Renewal) -> Vec<bool> {
+        let now = self.clock(log.now);
+        let mut answers = Vec::new();
+        for (id, token) in renewal.rows() {
+            let row = self
+                .find(id)
+                .map(|number| &mut self.rows[number])
+                .filter(|row| row.token == Some(token.bits()));
+            answers.push(row.is_some());
+            if let Some(row) = row {
+                row.locked_until = now.plus(renewal.length);
+                row.leased_until = log.now.plus(renewal.length);
+            }
+        }
+        answers
     }
 
     /// Keeps the leading rows that fit into one claim.
@@ -145,7 +203,7 @@ impl SimStore {
         let fitting = self.fitting(&rows, request.bytes_max);
         let more = fitting < rows.len() || (fitting > 0 && rows.len() >= limit);
         rows.truncate(fitting);
-        Plan { rows, more, deferred: 0 }
+        Plan { rows, more, deferred: 0, left: BTreeSet::new() }
     }
 
     /// Returns how many leading rows fit into one claim. A suspected poison message is claimed alone.

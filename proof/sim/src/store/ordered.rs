@@ -43,10 +43,8 @@ impl SimStore {
     ) -> Plan {
         let limit = request.limit as usize;
         let page = limit + limit / 8 + 8;
-        let mut due: Vec<usize> =
-            self.rows.iter().filter(|row| self.is_due(row, now)).map(|row| row.number).collect();
-        due.sort_by_key(|number| (self.rows[*number].available_at, *number));
-        due.truncate(page);
+        let due = self.rows.iter().filter(|row| self.is_due(row, now)).map(|row| row.number).collect();
+        let due = self.page(due, request, page);
         let full = due.len() >= page;
 
         let mut chains = Vec::new();
@@ -63,6 +61,8 @@ impl SimStore {
             }
             let chain = self.chain(aggregate, (group.due.len() + 1).min(limit), now, dead);
             if let Some(delay) = chain.delay {
+                // This table marks no followers, so those of an HTTP call come back soon. `scripted/table.rs` has the marks.
+                let delay = if request.quotas.is_some() { delay.min(DEAD_DELAY) } else { delay };
                 let behind = group.due.into_iter().filter(|number| !chain.ready.contains(number));
                 deferred.extend(behind.map(|number| (number, delay)));
             }
@@ -74,6 +74,7 @@ impl SimStore {
             }
         }
         let mut rows = interleave(&chains);
+        let left = self.keep_within_quotas(&mut rows, request, true);
         rows.truncate(limit);
         let fitting = self.fitting(&rows, request.bytes_max);
         let more = full || fitting < chains.iter().map(Vec::len).sum();
@@ -83,7 +84,7 @@ impl SimStore {
             deferred.extend(held.into_iter().map(|number| (number, HELD_DELAY)));
         }
         let deferred = self.defer(log, now, deferred);
-        Plan { rows: self.unlocked(log, rows), more, deferred }
+        Plan { rows: self.unlocked(log, rows), more, deferred, left }
     }
 
     fn groups(&self, due: &[usize]) -> Vec<Group> {

@@ -37,7 +37,7 @@ impl SimStore {
                 && last_error(*number).is_some_and(|error| recall.matches(&row.event().event_type, error))
         };
 
-        // Like `surplus_select.sql`, a limited recall takes the rows that are due next.
+        // Like `early_select.sql`, a limited recall takes the rows that are due next.
         let mut recalled: Vec<usize> = (0..self.rows().len()).filter(is_recalled).collect();
         recalled.sort_by_key(|number| self.row(*number).available_at);
         recalled.truncate(recall.rows_max() as usize);

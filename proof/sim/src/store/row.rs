@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use consign_core::event::{Aggregate, Event, EventId};
+use consign_core::lanes::Lane;
 use consign_core::time::Monotonic;
 
 use crate::log::RunLog;
@@ -200,6 +201,10 @@ impl Row {
             Status::New => self.kind == RowKind::NoRoute,
             Status::Sending => false,
         }
+    }
+
+    pub fn lane(&self) -> Lane {
+        Lane::of(&self.event(), self.attempts > 0)
     }
 
     /// Returns the event as a claim would read it.

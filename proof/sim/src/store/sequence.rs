@@ -66,7 +66,12 @@ impl SimStore {
         let Some(held) = self.hold(log, request, &rows, read.mode, leader_token) else {
             return Fetch::Fenced;
         };
-        let claimed = self.build_claims(log, request, Plan { rows, more, deferred: 0 }, read.may_repeat);
+        let claimed = self.build_claims(
+            log,
+            request,
+            Plan { left: std::collections::BTreeSet::new(), rows, more, deferred: 0 },
+            read.may_repeat,
+        );
         Fetch::Rows(
             Fetched { taken: (claimed, held), sequences, last, skipped: skipped.len(), more },
             skipped,

@@ -449,6 +449,7 @@ impl World {
                     let writes = self.plan_writes(relay, &batch);
                     self.send_to_store(relay, Work::Settle(batch, writes));
                 }
+                Command::Renew(_) => unreachable!("only an HTTP call renews its lease"),
                 Command::Sweep(request) => self.send_to_store(relay, Work::Sweep(request)),
                 Command::ShareTrouble(notes) => {
                     self.send_to_store(relay, Work::ShareFailures(self.log.now, notes));

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use consign_conformance::ordered::{OrderedFixture, OrderedRow};
 use consign_conformance::store::{NewRow, StoreCapabilities, StoreFixture, StoredRow};
 use consign_core::event::{Aggregate, Event, EventId};
-use consign_core::lease::ClaimRequest;
+use consign_core::lease::{ClaimRequest, Renewal};
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
@@ -47,6 +47,11 @@ impl OutboxStore for Shared {
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let Table { store, log } = &mut *self.table();
         Ok(store.settle(log, batch))
+    }
+
+    async fn renew(&self, renewal: &Renewal) -> Result<Vec<bool>, StoreError> {
+        let Table { store, log } = &mut *self.table();
+        Ok(store.renew(log, renewal))
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {

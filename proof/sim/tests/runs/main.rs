@@ -2,5 +2,7 @@
 
 #[cfg(feature = "mutants")]
 mod mutants;
+#[cfg(feature = "mutants")]
+mod pushes;
 mod seeds;
 mod shrinking;

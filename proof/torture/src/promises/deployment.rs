@@ -127,8 +127,9 @@ impl Deployment {
         // The first matching route applies, so the second route precedes the one that `init` wrote.
         let config =
             second_route(row, &destination, &endpoint) + &written + &destination.push_config(&endpoint_url);
-        // Pushes beside a broker have no default mode.
-        let needs_mode = row.pushes_from_queue() && !config.contains("[relay]");
+        // Pushes beside a broker have no default mode, and an earlier release has another one.
+        let needs_mode =
+            (row.pushes_from_queue() || row.has(Extra::EarlierStandby)) && !config.contains("[relay]");
         let config = config + if needs_mode { "[relay]\nmode = \"exclusive\"\n" } else { "" };
         std::fs::write(&paths.relay_config, &config)?;
         stage::run(programs[0], &["migrate"], &paths.relay_config).await?;

@@ -9,13 +9,10 @@ from .store import Store
 KEY_FILE = "webhook.key"
 URL_VARIABLE = "DATABASE_URL"
 EXAMPLE_ENDPOINT = "http://127.0.0.1:8000/"
-# consign's defaults have the same distances from its default timeout.
-_LEASE_MARGIN_SECONDS = 15
+# consign renews the lease while a handler runs, so this is only how long a killed worker's events wait.
+_LEASE_SECONDS = 20
+# consign's default has the same distance from its default timeout.
 _DRAIN_MARGIN_SECONDS = 5
-# With consign's usual limit, one worker would claim a whole burst of slow events, and leave the others idle.
-_USUAL_HELD_ROWS = 1000
-_HELD_ROWS_PER_HANDLER = 16
-_HELD_ROWS_MIN = 64
 
 
 def write_config(name: str, invocation: Invocation, store: Store, endpoint: str) -> str:
@@ -25,16 +22,14 @@ def write_config(name: str, invocation: Invocation, store: Store, endpoint: str)
     stated = options.get("ordered")
     ordered = stated is None or bool(stated)
     timeout = math.ceil(invocation.timeout_seconds)
-    held_rows = max(_HELD_ROWS_MIN, _HELD_ROWS_PER_HANDLER * invocation.concurrency)
     sections: dict[str, dict[str, object]] = {
         "[store]": {"url": f"${{{URL_VARIABLE}}}", "schema": store.schema, "time_zone": store.time_zone},
         "[[outbox]]": {"table": "outbox_event", "retention_days": options.get("retention_days")},
         "[relay]": {
             "mode": None if stated is None else "ordered" if ordered else "competing",
             "sweep_delay_seconds": None if ordered else 0,
-            "held_rows": held_rows if held_rows < _USUAL_HELD_ROWS else None,
             "publish_deadline_seconds": timeout,
-            "lease_seconds": timeout + _LEASE_MARGIN_SECONDS,
+            "lease_seconds": _LEASE_SECONDS,
             "drain_seconds": timeout + _DRAIN_MARGIN_SECONDS,
         },
         "[[consumer]]": {

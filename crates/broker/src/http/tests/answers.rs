@@ -29,15 +29,19 @@ fn reply_to_retry(options: &Options, response: &HttpResponse) -> Reply {
 fn verdict(options: &Options, status: u16, body: &str) -> Option<Verdict> {
     match reply(options, &response(status, &[], body)) {
         Reply::Decided(answer) => Some(answer.verdict),
-        Reply::Open(Outcome::Unknown(_)) => None,
+        Reply::Open(Outcome::Failed(FailedAnswer { kind: FailureKind::InDoubt, .. })) => None,
         other => panic!("{status} {body}: {other:?}"),
     }
 }
 
 fn reason(options: &Options, status: u16, body: &str) -> String {
     match reply(options, &response(status, &[], body)) {
-        Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)))
-        | Reply::Undone(Outcome::Refused { reason, .. } | Outcome::Unroutable { text: reason, .. }) => reason,
+        Reply::Open(Outcome::Failed(FailedAnswer { reason, .. })) => {
+            reason.strip_prefix("unknown: ").expect("the call is in doubt").into()
+        }
+        Reply::Undone(
+            Outcome::Failed(FailedAnswer { reason, .. }) | Outcome::Unroutable { text: reason, .. },
+        ) => reason,
         other => panic!("{status} {body}: {other:?}"),
     }
 }
@@ -111,8 +115,8 @@ fn only_2xx_and_422_are_the_answer_of_a_pushs_handler() {
             422 => matches!(reply, Reply::Invalid(_)),
             _ => matches!(
                 reply,
-                Reply::Undone(Outcome::Refused { .. } | Outcome::Unroutable { .. })
-                    | Reply::Open(Outcome::Unknown(_))
+                Reply::Undone(Outcome::Failed(_) | Outcome::Unroutable { .. })
+                    | Reply::Open(Outcome::Failed(_))
             ),
         };
         assert!(is_expected, "{status}: {reply:?}");
@@ -157,11 +161,29 @@ fn a_handlers_request_for_a_later_retry_concerns_only_its_message() {
         )
     };
 
-    assert!(
-        matches!(reply(500), Reply::Open(Outcome::Doubtful { again: Some(it), .. }) if it.as_secs() == 90)
-    );
-    let pause = UnknownReason::Answered { status: 503, retry_after: Some(Duration::from_mins(1)) };
-    assert_eq!(reply(503), Reply::Open(Outcome::Unknown(pause)));
+    let failure = |status| match reply(status) {
+        Reply::Open(Outcome::Failed(answer)) => (answer.kind, answer.retry_after),
+        other => panic!("{other:?}"),
+    };
+
+    assert_eq!(failure(500), (FailureKind::RetryLater, Some(Duration::from_secs(90))));
+    assert_eq!(failure(503), (FailureKind::InDoubt, Some(Duration::from_mins(1))));
+}
+
+#[test]
+fn a_handler_that_could_not_run_is_told_from_one_that_failed() {
+    let options = options("https://shop.example");
+    let failure = |headers, body| {
+        let response = response(500, headers, body);
+        match rules::interpret(&options, &options.credentials, ReceiverKind::Handler, &response, false) {
+            Reply::Open(Outcome::Failed(answer)) => (answer.kind, answer.retry_after.map(|it| it.as_secs())),
+            other => panic!("{other:?}"),
+        }
+    };
+
+    assert_eq!(failure(&[("retry-after", "15")], "the marker is locked: a"), (FailureKind::NotRun, Some(15)));
+    assert_eq!(failure(&[], "the database is failing (08006)"), (FailureKind::InDoubt, Some(0)));
+    assert_eq!(failure(&[], "the attempt failed (KeyError)"), (FailureKind::InDoubt, None));
 }
 
 #[test]

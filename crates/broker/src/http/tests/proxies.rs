@@ -49,7 +49,7 @@ async fn only_a_request_that_the_proxy_may_have_forwarded_is_in_doubt() {
     for (scheme, answer, allowed, wanted) in [
         ("http", http(204, "", b""), true, ["Confirmed", "204"]),
         ("http", page(407), true, ["Refused", "password in http_proxy"]),
-        ("http", page(502), true, ["Unknown", "502"]),
+        ("http", page(502), true, ["Failed", "502, retry_after: None, kind: InDoubt"]),
         ("http", page(200), false, ["Unroutable", "cannot use the proxy"]),
         ("https", page(407), true, ["Refused", "password in https_proxy"]),
         ("https", page(502), true, ["Refused", "the proxy answered 502"]),

@@ -147,7 +147,8 @@ pub(super) fn outcome_behind(outcome: &Outcome) -> Option<Outcome> {
         Outcome::Confirmed(_)
         | Outcome::Rejected { .. }
         | Outcome::Declined { .. }
-        | Outcome::Doubtful { .. } => None,
+        | Outcome::Doubtful { .. }
+        | Outcome::Failed(_) => None,
     }
 }
 

@@ -245,7 +245,7 @@ async fn only_the_handlers_own_answer_counts() {
     for status in [303, 400] {
         let handler = Handler::start().await;
         handler.set_gateway_status(Some(status));
-        let deployment = pushing(&handler, "attempts_max = 1");
+        let deployment = pushing(&handler, "");
         deployment.insert_event("e-1", "Billed", "{}").await;
         let _program = Child::start("run", &deployment.config, &[]);
 

@@ -119,10 +119,15 @@ async fn a_provider_with_idempotency_keys_charges_once_under_every_fault(deploym
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND last_error LIKE '%idempotency key has expired%'", 1).await;
 
     // A 429 that asks for an hour's wait pauses all calls and counts no attempt.
-    for order in [21, 22] {
-        request(&deployment, "keyed", order, &["closed"]).await;
-        deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0 AND last_error IS NOT NULL", order - 20).await;
-    }
+    request(&deployment, "keyed", 21, &["closed"]).await;
+    let paused =
+        "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0 AND last_error IS NOT NULL";
+    deployment.until(WAIT_LIMIT, paused, 1).await;
+    request(&deployment, "keyed", 22, &["closed"]).await;
+    request(&deployment, "blind", 23, &[]).await;
+    deployment
+        .until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE event_id = 'e-23' AND status = 'SENT'", 1)
+        .await;
     drain(relay).await;
     assert_eq!([21, 22].map(|order| stub.requests(order).0), [1, 0]);
 }
@@ -362,12 +367,13 @@ async fn a_killed_leader_causes_no_double_charge() {
     deployment.switch_mode("exclusive").await;
     for (order, kind) in [(1, "keyed"), (2, "blind")] {
         request(&deployment, kind, order, &[]).await;
-        let mut relay = Child::start(
-            "relay",
-            &deployment.config,
-            &[("CONSIGN_FAILPOINTS", "settle.before_update=abort")],
-        );
-        assert_eq!(relay.wait(WAIT_LIMIT).await.code(), None);
+        // A relay can also settle a row that it has read before its destination was ready.
+        while stub.requests(order).0 == 0 {
+            deployment.run("DELETE FROM consign_partition").await;
+            let failpoint = [("CONSIGN_FAILPOINTS", "settle.before_update=abort")];
+            let mut relay = Child::start("relay", &deployment.config, &failpoint);
+            assert_eq!(relay.wait(WAIT_LIMIT).await.code(), None);
+        }
         assert_eq!(
             deployment.number("SELECT COUNT(*) FROM outbox_event WHERE attempts > 0").await,
             0,

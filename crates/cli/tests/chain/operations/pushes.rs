@@ -300,13 +300,7 @@ async fn a_failing_handler_is_not_in_doubt_and_uses_up_the_attempts_of_its_consu
     deployment.insert_event("bad", "Billed", r#"{"fail":1}"#).await;
     let _program = Child::start("run", &deployment.config, &[]);
 
-    // Only the successes of other messages show that this one is at fault.
-    let mut others = 0..;
-    let is_dead = async || {
-        deployment.insert_event(&format!("e-{}", others.next().unwrap()), "Billed", "{}").await;
-        deployment.count_status("DEAD").await == 1
-    };
-    deployment.eventually(WAIT_LIMIT, "the push is dead", is_dead).await;
+    deployment.until_status(WAIT_LIMIT, "DEAD", 1).await;
 
     assert_eq!(
         deployment.lines("SELECT last_error FROM outbox_event WHERE status = 'DEAD'").await,
@@ -320,7 +314,7 @@ async fn a_failing_handler_is_not_in_doubt_and_uses_up_the_attempts_of_its_consu
 async fn pushes_outlast_a_gateway_that_answers(status: u16) {
     let handler = Handler::start().await;
     handler.set_gateway_status(Some(status));
-    let deployment = pushing(Database::Sqlite, &handler, "attempts_max = 1\nretry_delay_seconds = 0").await;
+    let deployment = pushing(Database::Sqlite, &handler, "retry_delay_seconds = 0").await;
     let payloads = ["[1]", "[2]"];
     for (index, payload) in payloads.into_iter().enumerate() {
         deployment.insert_event(&format!("e-{index}"), "Billed", payload).await;
@@ -353,7 +347,7 @@ async fn a_gateway_that_rejects_all_pushes_dead_letters_none() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_for_a_later_retry_delays_no_other_push() {
     let handler = Handler::start().await;
-    let deployment = pushing(Database::Sqlite, &handler, "attempts_max = 1\nretry_delay_seconds = 0").await;
+    let deployment = pushing(Database::Sqlite, &handler, "retry_delay_seconds = 0").await;
     deployment.insert_event("early", "Billed", r#"["fail until later"]"#).await;
     let _program = Child::start("run", &deployment.config, &[]);
     let postponed = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE '%500%'";

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use crate::failure::FailureReason;
 use crate::lease::PublishId;
-use crate::outcome::{NO_SUBSCRIBER, Outcome, Part, Proof, UnknownReason};
+use crate::outcome::{FailedAnswer, NO_SUBSCRIBER, Outcome, Part, Proof, UnknownReason};
 use crate::ports::PublishMode;
 use crate::relay::cooperation::route_circuits::route_scope;
 use crate::relay::destination::InFlight;
@@ -91,7 +91,11 @@ impl<D: RandomSource> Relay<D> {
                     self.judge_unknown(now, publish, name, &unknown, why);
                 }
             }
-            // No broker has these two outcomes, but a custom destination may.
+            // No broker has these three outcomes, but a custom destination may.
+            Outcome::Failed(FailedAnswer { reason, retry_after, .. }) => {
+                self.totals.refused += 1;
+                self.wait_for_destination(now, publish, reason, retry_after);
+            }
             Outcome::Declined { reason, ending, for_good } => {
                 self.destination(name).circuit.record_response(now);
                 self.settle_declined(now, publish, reason, ending, for_good);
@@ -185,9 +189,7 @@ impl<D: RandomSource> Relay<D> {
             }
             // A lost connection fails all publishes, so it counts only against a row that was alone.
             UnknownReason::ConnectionLost(_) => was_alone,
-            UnknownReason::Abandoned | UnknownReason::Answered { .. } | UnknownReason::PartitionFailed(_) => {
-                false
-            }
+            UnknownReason::Abandoned | UnknownReason::PartitionFailed(_) => false,
         };
 
         match unknown {
@@ -195,9 +197,6 @@ impl<D: RandomSource> Relay<D> {
             | UnknownReason::Inconclusive(_)
             | UnknownReason::ConnectionLost(_) => {
                 self.record_destination_failure(now, name, None, &why);
-            }
-            UnknownReason::Answered { retry_after, .. } => {
-                self.record_destination_failure(now, name, *retry_after, &why);
             }
             // None of these reveals the destination's health: a closed channel is caused by a message.
             UnknownReason::ChannelClosed(_)
@@ -217,9 +216,6 @@ impl<D: RandomSource> Relay<D> {
         } else {
             let delay = match unknown {
                 UnknownReason::Abandoned => Duration::ZERO,
-                UnknownReason::Answered { retry_after, .. } => {
-                    retry_after.map_or_else(|| self.refused_delay(&publish.pending, name), capped_retry_after)
-                }
                 UnknownReason::ChannelClosed(_)
                 | UnknownReason::ConfirmTimedOut
                 | UnknownReason::Inconclusive(_)

@@ -101,19 +101,6 @@ impl Circuit {
         self.state = BreakerState::Probing;
     }
 
-    /// Like [`Self::record_failure`], but with the shortest pause, and without lengthening later pauses. An HTTP
-    /// provider may have refused a probe only because of its event, so another event should be tried soon.
-    pub(crate) fn record_failure_without_backoff(
-        &mut self,
-        now: Monotonic,
-        retry_after: Option<Duration>,
-        draw: &mut impl RandomSource,
-    ) {
-        let openings = std::mem::take(&mut self.openings);
-        self.record_failure(now, retry_after, draw);
-        self.openings = openings;
-    }
-
     /// Allows another probe at once, after a probe that revealed nothing about the destination.
     pub(crate) fn probe_withdrawn(&mut self, now: Monotonic) {
         if self.state == BreakerState::Probing {
@@ -192,11 +179,6 @@ impl Circuit {
             BreakerState::Open { .. } => now < self.timer.due_at.plus(UNPROBED_MAX),
             BreakerState::Probing => true,
         }
-    }
-
-    /// Returns true while the destination is unavailable or its `Retry-After` has not elapsed.
-    pub(crate) fn forbids_probes(&self, now: Monotonic) -> bool {
-        self.is_unavailable() || self.awaits_retry_after(now)
     }
 
     pub(crate) fn is_unavailable(&self) -> bool {

@@ -1,17 +1,12 @@
 //! Long postponements, and the *recall* that ends them early. The relay postpones rows behind an open route circuit
-//! (`route_wait.rs`), and for an HTTP destination that is slow or down. The relay's caller runs a recall, and finds the
-//! rows by their `last_error`.
+//! (`route_wait.rs`), and the retries of HTTP calls (`http/early.rs`). The relay's caller runs a recall, and finds the
+//! rows by a mark in their `last_error`.
 //!
 //! After each step of the engine, the caller (`consign/src/relay/recalls.rs`) asks [`Relay::poll_recall`], updates the
-//! rows, and reports their number to [`Relay::finish_recall`].
+//! rows, and reports their number to [`Relay::finish_recall`]. That is not [`Input::Wakeup`], which only prompts a claim.
 //!
-//! *Waking* is a recall of the rows that wait for the end of an outage: a `Recovery`. It is not
-//! [`Input::Wakeup`], which only prompts a claim.
-//!
-//! A long postponement is safe only if a recall can end it, so the caller opts in as far as its table allows:
-//!
-//! - If the table has `last_error`, it calls [`Relay::poll_recall`]. That enables the recalls for a slow destination.
-//! - If that column is also long enough for the mark of a waiting row, it calls [`Relay::allow_waking`] too.
+//! A long postponement is safe only if a recall can end it. So the caller opts in with [`Relay::allow_waking`], if its
+//! table has a `last_error` that is long enough for the mark.
 
 use std::time::Duration;
 
@@ -25,8 +20,6 @@ use super::route_wait::AwaitedRoute;
 
 /// The delay of a row that should come back soon. A shorter one would keep the relay and the database busy with that row.
 pub(crate) const SHORT_WAIT: Duration = Duration::from_secs(1);
-/// The time that the relay allows for a row's way through the table: its update, and the next claim.
-pub(crate) const RETURN_MARGIN: Duration = Duration::from_secs(2);
 
 /// The longest postponement, and so the range of due times that a recall searches.
 pub const POSTPONEMENT_MAX: Duration = Duration::from_mins(5);
@@ -58,8 +51,6 @@ pub struct Recall {
 #[derive(Debug)]
 pub(crate) enum Awaited {
     Destination(DestinationName),
-    /// Time for more calls, for one event type or for all that have no failure domain of their own.
-    Capacity(DestinationName, Option<String>),
     /// The success of the handler that has outlasted this event's push.
     Handler(EventId),
     Route(AwaitedRoute),
@@ -68,25 +59,15 @@ pub(crate) enum Awaited {
 /// The rows of a [`Recall`].
 #[derive(Debug)]
 pub enum RecallKind {
-    /// A slow destination has time for more rows: up to this number of those whose `last_error` equals
-    /// [`Recall::reason`], in the order of their due times.
-    Surplus(u32),
-    /// The outage is over: the rows of these types whose `last_error` contains [`Recall::reason`], oldest first. In
-    /// ordered mode, also the rows that wait behind them.
-    Recovery(EventTypes),
-}
-
-/// A set of event types.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum EventTypes {
-    /// These types.
-    Only(Vec<String>),
-    /// All other types.
-    Except(Vec<String>),
-}
-
-impl EventTypes {
-    pub(crate) const ALL: Self = Self::Except(Vec::new());
+    /// The retries that would be due next.
+    Early {
+        /// The most rows.
+        rows_max: u32,
+        /// The event types to leave out.
+        except: Vec<String>,
+    },
+    /// All rows with the mark, oldest first. In ordered mode, also the rows that wait behind them.
+    Recovery,
 }
 
 impl Recall {
@@ -94,9 +75,6 @@ impl Recall {
     pub fn reason(&self) -> String {
         match &self.awaited {
             Awaited::Destination(name) => FailureReason::waiting_mark(name.as_str()),
-            Awaited::Capacity(name, event_type) => {
-                FailureReason::surplus_of(name.as_str(), event_type.as_deref())
-            }
             Awaited::Handler(event) => FailureReason::handler_mark(event.as_str()),
             Awaited::Route(route) => route.mark(),
         }
@@ -105,21 +83,18 @@ impl Recall {
     /// Stands in for the store's queries if the table is in memory: returns whether the recall applies to a
     /// postponed row.
     pub fn matches(&self, event_type: &str, last_error: &str) -> bool {
-        let has_type = match &self.kind {
-            RecallKind::Surplus(_) => return last_error == self.reason(),
-            RecallKind::Recovery(types) => match types {
-                EventTypes::Only(listed) => listed.iter().any(|it| it == event_type),
-                EventTypes::Except(listed) => listed.iter().all(|it| it != event_type),
-            },
+        let is_left_out = match &self.kind {
+            RecallKind::Early { except, .. } => except.iter().any(|it| it == event_type),
+            RecallKind::Recovery => false,
         };
-        has_type && last_error.contains(&self.reason())
+        !is_left_out && last_error.contains(&self.reason())
     }
 
     /// Returns the maximum number of rows.
     pub const fn rows_max(&self) -> u32 {
         match self.kind {
-            RecallKind::Surplus(rows) => rows,
-            RecallKind::Recovery(_) => u32::MAX,
+            RecallKind::Early { rows_max, .. } => rows_max,
+            RecallKind::Recovery => u32::MAX,
         }
     }
 }
@@ -127,8 +102,6 @@ impl Recall {
 /// [`Relay::poll_recall`] sets `Running`, [`Relay::finish_recall`] sets `Unclaimed`, and the next successful claim sets `Ready`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecallState {
-    /// The caller has never called [`Relay::poll_recall`].
-    Impossible,
     Ready,
     Running,
     /// The recalled rows are due, and no claim has succeeded since. The destination's queue still looks empty, so
@@ -154,12 +127,8 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    /// Returns the recall that the caller should run now, and then pass to [`Relay::finish_recall`]. A relay postpones rows by a
-    /// provider's speed only after the first call of this function.
+    /// Returns the recall that the caller should run now, and then pass to [`Relay::finish_recall`].
     pub fn poll_recall(&mut self, now: Monotonic) -> Option<Recall> {
-        if self.recall == RecallState::Impossible {
-            self.recall = RecallState::Ready;
-        }
         if self.recall == RecallState::Running || self.phase != RelayPhase::Running {
             return None;
         }
@@ -172,10 +141,7 @@ impl<D: RandomSource> Relay<D> {
     pub fn finish_recall(&mut self, now: Monotonic, recall: &Recall, rows: u32) {
         self.recall = RecallState::Unclaimed;
         match &recall.awaited {
-            Awaited::Destination(name) => self.finish_waking(now, name, rows),
-            Awaited::Capacity(name, event_type) => {
-                self.finish_surplus_recall(name, event_type.as_deref(), rows < recall.rows_max());
-            }
+            Awaited::Destination(name) => self.finish_early_recall(now, name, rows),
             Awaited::Handler(_) => {}
             Awaited::Route(route) => self.finish_route_recall(route, rows),
         }

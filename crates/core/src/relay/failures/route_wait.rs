@@ -21,7 +21,7 @@ use crate::route::{DestinationName, Route};
 use crate::settle::ReleaseCause;
 use crate::time::{Monotonic, RandomSource};
 
-use super::recall::{Awaited, EventTypes, POSTPONEMENT_MIN, Recall, RecallKind, Waits, postponement};
+use super::recall::{Awaited, POSTPONEMENT_MIN, Recall, RecallKind, Waits, postponement};
 use super::route_circuit::ROW_WAIT;
 
 /// The route whose recovery some rows wait for. A `scope` is the name of a route's circuit.
@@ -134,7 +134,7 @@ impl<D: RandomSource> Relay<D> {
         let written = self.written_settlements();
         let WantedRecall { awaited, .. } =
             self.route_waits.recalls.pop_front_if(|wanted| wanted.settlements <= written)?;
-        Some(Recall { awaited: Awaited::Route(awaited), kind: RecallKind::Recovery(EventTypes::ALL) })
+        Some(Recall { awaited: Awaited::Route(awaited), kind: RecallKind::Recovery })
     }
 
     /// Repeats a recall that has found many `rows` while its circuit is closed, because one recall has a limit.

@@ -1,227 +1,196 @@
-//! Decides what happens to an event after its HTTP call. A failure leads to a retry, a release, or a dead letter.
+//! Decides what happens to an event after its HTTP call.
 //!
-//! The status code does not show whether the event or the provider is at fault, so `evidence.rs` compares
-//! events. A *strike* is a repeated failure of an event while other events succeed. Unless the user has set a limit,
-//! only a strike counts as an attempt. An event is *proven* to be the cause after several. Other failures count towards the
-//! circuit breakers of the event's failure domain (`domain.rs` and `docs/internals/decisions/0014`).
-//!
-//! A *domain* is a set of a destination's events that are expected to fail together. Its *backlog* is the untried
-//! events that were already waiting during an outage. A failure can count towards three circuits:
-//!
-//! | Circuit | Admits | Counts |
+//! | The call | Is an attempt | Delays |
 //! |---|---|---|
-//! | `backlog_circuit` | the domain's backlog and retries | every failure that counts against the domain |
-//! | `new_circuit` | the domain's new events | the failure of a new event, or a `Retry-After` |
-//! | the destination's | all calls | a `Retry-After`, but for pushes only if all types fail, and never a 429 |
+//! | was not sent | no | the destination |
+//! | got a handler's 429, or a `Retry-After` that concerns all calls | no | its type |
+//! | found the event busy, or its handler asks for a later retry | only the latter, under a user's limit | its event |
+//! | failed in any other way | yes | its event |
+//!
+//! A status does not show whether the event or the receiver is at fault. So attempts alone make no dead letter: enough of
+//! them must also *count* against the event, because other events have succeeded meanwhile (`docs/internals/decisions/0014`).
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::answer::Ending;
-use crate::failure::reason::NO_RESPONSE;
-use crate::failure::{FailureReason, FailureVerdict};
+use crate::failure::FailureReason;
+use crate::failure::reason::{HANDLER_SLOW, NO_RESPONSE};
 use crate::lease::{Pending, PublishId};
-use crate::outcome::{Outcome, UnknownReason};
-use crate::relay::cooperation::route_circuits::route_scope;
+use crate::outcome::{FailedAnswer, FailureKind, Outcome, UnknownReason};
 use crate::relay::destination::InFlight;
 use crate::relay::failures::circuit::capped_retry_after;
-use crate::relay::failures::recall::SHORT_WAIT;
+use crate::relay::failures::recall::Waits;
 use crate::relay::path::judge::DeadLetterWhen;
-use crate::relay::{Relay, Report};
+use crate::relay::{CallTrouble, Relay, Report};
 use crate::retry::{UnroutablePolicy, exhausted_reason};
-use crate::settle::Transition;
+use crate::route::DestinationName;
+use crate::safeguard::Safeguard;
+use crate::settle::{Settlement, Transition};
 use crate::time::{Monotonic, RandomSource};
 
-use super::domain::{EventGroup, FailureDomain, RECENT_SUCCESS};
-use super::evidence::FailedCall;
-use super::state::{CallRole, SILENCE_MAX};
-use crate::safeguard::Safeguard;
+use super::state::{Call, Counted, FAILURES_TO_OPEN, HttpPolicy, PAUSE_MAX, Pause};
 
-/// Maximum interval between checks of an in-doubt call, unless the provider needs longer.
-const IN_DOUBT_POLL: Duration = Duration::from_mins(1);
+/// The longest wait of a row that no success would wake: an in-doubt call, or a retry in a table without room for a mark.
+const UNMARKED_WAIT_MAX: Duration = Duration::from_mins(1);
+/// The longest pause of a type of pushes. A gateway may ask for hours.
+const TYPE_PAUSE_MAX: Duration = Duration::from_mins(1);
+/// How long a timeout makes the newest events of its type go first.
+const HANG_MEMORY: Duration = Duration::from_mins(1);
+/// How long a successful probe does. Older events may open the circuit again at once.
+const PROBE_MEMORY: Duration = Duration::from_secs(1);
+/// A dead letter needs as many counted failures as the policy has attempts, within these bounds. An outage counts once at
+/// most, so three of them make none.
+const COUNTED_MIN: u32 = 4;
+const COUNTED_MAX: u32 = 10;
 
-/// A failure that either the event or the provider may have caused.
-#[derive(Debug)]
-struct CallFailure {
+/// A failed attempt, which either the event or the receiver may have caused.
+#[derive(Debug, Default)]
+struct FailedAttempt {
     why: String,
-    kind: FailureKind,
-    retry_after: Option<Duration>,
-}
-
-#[derive(Debug)]
-enum FailureKind {
-    /// The request was not sent, so its content is not the cause.
-    Unsent,
-    /// The provider answered with an error, and did nothing.
-    Refused,
-    /// The handler of a push answered 429.
-    RateLimited,
-    /// The handler of a push answered 500.
-    HandlerError,
-    /// The call may have had its effect.
-    Unknown,
-    Unroutable,
-    /// The provider is still processing an earlier call, or a handler asks for a later retry. That is no outage.
-    Busy,
-    /// The provider rejected the request with a status that may affect all events. The answer is recorded if
-    /// the event becomes a dead letter.
-    Rejected(Arc<Ending>),
-}
-
-/// How a failure counts against its event.
-#[derive(Clone, Copy, Debug)]
-struct Blame {
-    counts_attempt: bool,
-    /// The event has failed again after another one succeeded.
-    is_strike: bool,
-    /// The event may become a dead letter.
-    is_proven: bool,
+    status: Option<u16>,
+    /// The answer's `Retry-After`.
+    delay_min: Duration,
+    /// Whether [`COUNTED_MIN`] counted failures make a dead letter, whatever attempts are left.
+    skips_retries: bool,
 }
 
 /// Returns true if a rejection dead-letters its event without further evidence: 402 at once, and 400, 409, 413 and
-/// 422 on a retry. Other statuses, such as 415, may affect all events because of the config. `ending` holds the
-/// provider's answer.
+/// 422 on a retry. Other statuses, such as 415, may affect all events because of the config.
 fn is_final(ending: &Ending, attempt: u32) -> bool {
     let repeated = attempt > 1;
     matches!((ending.answer.status, repeated), (Some(402), _) | (Some(400 | 409 | 413 | 422), true))
         && !Safeguard::DeclineIsFinal.is_disabled_by_test()
 }
 
-/// Returns true if the rejection would be final on a retry.
 fn is_final_on_retry(ending: &Ending) -> bool {
     is_final(ending, u32::MAX)
 }
 
-impl CallFailure {
-    fn refusal(why: String, retry_after: Option<Duration>, is_push: bool) -> Self {
-        match FailureReason::parse(&why) {
-            // Without `Retry-After`, the circuit's own backoff decides the length of the pause.
-            reason if is_push && reason.http_status() == Some(429) => Self {
-                why,
-                kind: FailureKind::RateLimited,
-                retry_after: retry_after.or(Some(Duration::ZERO)),
-            },
-            FailureReason::Answered(_) => Self { why, kind: FailureKind::Refused, retry_after },
-            _ => Self { why, kind: FailureKind::Unsent, retry_after },
+impl HttpPolicy {
+    /// Records an answer which shows that the receiver works. `settlements` counts all that the relay has queued.
+    fn record_answer(&mut self, now: Monotonic, call: &Call, settlements: u64) {
+        let was_paused = std::mem::take(&mut self.pause).count > 0;
+        self.failures = 0;
+        self.probes = 0;
+
+        // A `Retry-After` stays in force, because this call may have begun before it.
+        let health = self.health_mut(&call.lane);
+        health.first_failures = 0;
+        let had_failed = std::mem::take(&mut health.failures) > 0;
+        if now >= health.pause.until {
+            health.pause = Pause::default();
+        }
+        self.early.record_success(now, was_paused || had_failed, settlements);
+    }
+
+    pub(super) fn record_success(&mut self, now: Monotonic, call: &Call, settlements: u64) {
+        if self.is_provider_down() && !call.lane.is_retry && self.type_of(&call.lane).health.is_none() {
+            self.type_of(&call.lane).newest_until = now.plus(PROBE_MEMORY);
+        }
+        self.record_answer(now, call, settlements);
+        self.counted.remove(&call.event);
+        if !call.lane.is_retry {
+            let health = self.health_mut(&call.lane);
+            health.first_successes = health.first_successes.saturating_add(1);
+            health.first_success_at = now;
         }
     }
 
-    /// Some failed first attempts do not count against their domain, so that bad events do not hide the healthy ones.
-    fn is_tolerated(&self, now: Monotonic, call: CallRole, domain: &mut FailureDomain) -> bool {
-        let is_tolerable = match (&self.kind, call.group) {
-            (FailureKind::Unsent, _) | (_, EventGroup::Retry) => false,
-            (FailureKind::HandlerError, EventGroup::New | EventGroup::Backlog) => !call.is_probe(),
-            (kind, EventGroup::Backlog) => {
-                domain.may_search_backlog(now, matches!(kind, FailureKind::Unknown))
-            }
-            (_, EventGroup::New) => false,
-        };
-        is_tolerable && self.retry_after.is_none() && domain.tolerate_failure()
+    fn history(&self, call: &Call, pending: &Pending) -> Counted {
+        // An operator has requeued the event if it has fewer attempts than counted failures.
+        let known = self.counted.get(&call.event).filter(|counted| counted.failures < pending.attempt);
+        known.copied().unwrap_or(Counted { failures: 0, last_at: call.started.minus(pending.age) })
     }
 
-    fn in_doubt(unknown: &UnknownReason, is_push: bool) -> Self {
-        let (cause, retry_after) = match unknown {
-            UnknownReason::Inconclusive(answer) => (answer.clone(), None),
-            UnknownReason::Answered { retry_after, .. } => (unknown.to_string(), *retry_after),
-            UnknownReason::ConfirmTimedOut => (NO_RESPONSE.into(), None),
-            UnknownReason::ConnectionLost(_)
-            | UnknownReason::ChannelClosed(_)
-            | UnknownReason::PartitionFailed(_)
-            | UnknownReason::Abandoned => (unknown.to_string(), None),
-        };
-        let is_handler_error = is_push && FailureReason::parse(&cause).http_status() == Some(500);
-        let kind = if is_handler_error { FailureKind::HandlerError } else { FailureKind::Unknown };
-        Self { why: FailureReason::Unknown(&cause).into(), kind, retry_after }
+    /// Records a provider's `Retry-After`. Returns true if it concerns only this event, which fails again while others work.
+    fn record_pause_request(&mut self, now: Monotonic, call: &Call, pending: &Pending) -> bool {
+        let before = self.history(call, pending);
+        let has_failed = call.lane.is_retry || self.counted.get(&call.event).is_some();
+        if has_failed && self.health_mut(&call.lane).has_worked_since(before.last_at) {
+            return true;
+        }
+        self.counted.record(now, call.event.clone(), Counted { last_at: now, ..before });
+        false
     }
-}
 
-/// Returns whether the request has reached the provider, which the adapter states in its reason.
-fn is_answer(reason: &str) -> bool {
-    matches!(FailureReason::parse(reason), FailureReason::Answered(_))
+    /// Records a failed attempt. Returns how many have counted against its event, and whether this one does.
+    fn count_failure(&mut self, now: Monotonic, call: &Call, pending: &Pending) -> (u32, bool) {
+        let before = self.history(call, pending);
+        let health = self.health_mut(&call.lane);
+        health.record_failure(&call.lane);
+        let counts =
+            health.has_worked_since(before.last_at) || Safeguard::CountNeedsSuccess.is_disabled_by_test();
+        let counts = counts && !Safeguard::FailureCounts.is_disabled_by_test();
+
+        let failures = before.failures + u32::from(counts);
+        if failures > 0 {
+            self.counted.record(now, call.event.clone(), Counted { failures, last_at: now });
+        } else {
+            self.counted.remove(&call.event);
+        }
+        (failures, counts)
+    }
 }
 
 impl<D: RandomSource> Relay<D> {
     pub(crate) fn judge_call(&mut self, now: Monotonic, id: PublishId, publish: InFlight, outcome: Outcome) {
         let name = &publish.route.destination.clone();
+        let settlements = self.queued_settlements;
+        let unroutable = self.retry_policy(&publish.pending.event, name).unroutable;
+        self.lane_claims.has_freed_slot = true;
         let http = self.http(name);
-        let call = http.calls[&id];
-        if !http.kept.contains_key(&id) {
-            http.calls.remove(&id);
+        let call = http.calls[&id].clone();
+        if call.kept_until.is_none() {
+            http.end_call(now, id);
         }
-        self.settle_call(now, publish, call, outcome);
 
-        // A probe that neither closed nor reopened its circuit was inconclusive, so allow another.
-        if call.is_probe() {
-            self.http(name)[call.domain].circuit_of(call.group).probe_withdrawn(now);
-        }
-    }
-
-    fn settle_call(&mut self, now: Monotonic, publish: InFlight, call: CallRole, outcome: Outcome) {
-        let name = &publish.route.destination;
-        let event = &publish.pending.event.id;
-        let failure = match outcome {
-            // These outcomes need no comparison with other calls.
+        let settlement = match outcome {
             Outcome::Confirmed(proof) => {
-                self.record_answer(now, &publish, call);
-                let domain = &mut self.http(name)[call.domain];
-                domain.throughput.record(now, now.since(call.started), publish.pending.age);
-                domain.evidence.record_success(now, event, call.started);
+                http.record_success(now, &call, settlements);
                 return self.settle_confirmed(now, publish, proof);
             }
-            // The adapter has rejected the request before sending it, so the provider has not answered.
+            // The adapter has rejected the request before sending it, so the receiver has not answered.
             Outcome::Rejected { reason } => return self.settle_rejected(now, publish, reason),
             Outcome::Declined { reason, ending, for_good } if for_good || is_final_on_retry(&ending) => {
-                self.record_answer(now, &publish, call);
-                if for_good || is_final(&ending, publish.pending.attempt) {
-                    self.http(name)[call.domain].evidence.forget_event(event);
-                }
+                http.record_answer(now, &call, settlements);
                 return self.settle_declined(now, publish, reason, ending, for_good);
             }
-            Outcome::Doubtful { reason, again } if again.is_none() || !is_answer(&reason) => {
-                return self.settle_in_doubt(now, publish, reason, again);
-            }
-            Outcome::Unknown(unknown @ UnknownReason::Abandoned) => {
-                self.totals.unknown += 1;
-                let why = FailureReason::Unknown(&unknown.to_string()).to_string();
-                return self.push_settlement(now, publish.pending.release(Duration::ZERO, why));
-            }
+            Outcome::Doubtful { reason, again } => return self.settle_in_doubt(now, publish, reason, again),
 
-            // Either the event or the provider may have caused these.
             Outcome::Refused { reason, retry_after } => {
-                CallFailure::refusal(reason, retry_after, self.routes.is_push(&publish.pending.event, name))
+                self.pause_destination(now, publish, reason, retry_after)
             }
-            Outcome::PartRefused { part, cause } => CallFailure::refusal(part.describe(&cause), None, false),
-            Outcome::Unroutable { text, .. } => CallFailure {
-                why: FailureReason::Unroutable(&text).into(),
-                kind: FailureKind::Unroutable,
-                retry_after: None,
-            },
+            Outcome::PartRefused { part, cause } => {
+                self.pause_destination(now, publish, part.describe(&cause), None)
+            }
+            Outcome::Failed(answer) => self.judge_answer(now, publish, &call, answer),
+            Outcome::Unknown(unknown) => self.judge_silence(now, publish, &call, &unknown),
             Outcome::Declined { reason, ending, .. } => {
-                CallFailure { why: reason, kind: FailureKind::Rejected(ending), retry_after: None }
+                let attempt = FailedAttempt {
+                    why: reason,
+                    status: ending.answer.status,
+                    skips_retries: true,
+                    ..FailedAttempt::default()
+                };
+                self.judge_attempt(now, publish, &call, attempt).declined(ending)
             }
-            Outcome::Doubtful { reason, again } => {
-                CallFailure { why: reason, kind: FailureKind::Busy, retry_after: again }
-            }
-            Outcome::Unknown(unknown) => {
-                CallFailure::in_doubt(&unknown, self.routes.is_push(&publish.pending.event, name))
+            Outcome::Unroutable { code, text } => {
+                self.totals.unroutable += 1;
+                let why = FailureReason::Unroutable(&text).to_string();
+                if self.log_limiter.should_log(now, Some(name), &call.lane.event_type) {
+                    self.report(Report::Unroutable(call.event.clone(), name.clone(), why.clone()));
+                }
+                let skips_retries = unroutable == UnroutablePolicy::Dead;
+                self.judge_attempt(
+                    now,
+                    publish,
+                    &call,
+                    FailedAttempt { why, status: Some(code), skips_retries, ..FailedAttempt::default() },
+                )
             }
         };
-        self.call_failed(now, publish, call, failure);
-    }
-
-    /// Records that the provider has answered, even with a rejection. That closes its circuits, and may wake the rows
-    /// that have waited for its recovery.
-    fn record_answer(&mut self, now: Monotonic, publish: &InFlight, call: CallRole) {
-        let settlements = self.queued_settlements;
-        let destination = self.destination(&publish.route.destination);
-        destination.circuit.record_response(now);
-
-        let http = destination.policy.http_mut();
-        if http.record_response(now, call) {
-            http.waking.record_recovery(now, settlements);
-        } else {
-            http.waking.record_response(publish.pending.age);
-        }
+        self.push_settlement(now, settlement);
     }
 
     /// Settles a call that the provider has rejected with the answer in `ending`.
@@ -233,7 +202,6 @@ impl<D: RandomSource> Relay<D> {
         ending: Arc<Ending>,
         for_good: bool,
     ) {
-        let reason = self.reason_for(&publish, reason);
         let to = if for_good || is_final(&ending, publish.pending.attempt) {
             Transition::Dead { reason }
         } else if is_final_on_retry(&ending) {
@@ -259,7 +227,7 @@ impl<D: RandomSource> Relay<D> {
             Some(again) => {
                 let backoff = self.refused_delay(&publish.pending, &publish.route.destination);
                 Transition::Release {
-                    delay: backoff.min(IN_DOUBT_POLL).max(capped_retry_after(again)),
+                    delay: backoff.min(UNMARKED_WAIT_MAX).max(capped_retry_after(again)),
                     why: reason,
                 }
             }
@@ -268,222 +236,233 @@ impl<D: RandomSource> Relay<D> {
         self.push_settlement(now, publish.pending.settle(to));
     }
 
-    /// Returns the reason to store for a failed call.
-    fn reason_for(&self, publish: &InFlight, why: String) -> String {
-        let is_push = self.routes.is_push(&publish.pending.event, &publish.route.destination);
-        if is_push { FailureReason::parse(&why).of_push().into() } else { why }
-    }
-
-    /// Records a failed call, updates the circuit breakers, and settles the row.
-    fn call_failed(&mut self, now: Monotonic, publish: InFlight, call: CallRole, failure: CallFailure) {
-        let failure = CallFailure { why: self.reason_for(&publish, failure.why), ..failure };
-        let name = &publish.route.destination;
-        let blame = self.blame_event(now, &publish, call, &failure);
-
-        self.http(name).schedule.invalidate();
-        if !matches!(failure.kind, FailureKind::Busy) {
-            let domain = &mut self.http(name)[call.domain];
-            domain.record_failure(now, call);
-            // A failure that does not point to the event counts against its domain.
-            if !(blame.is_strike || blame.is_proven || failure.is_tolerated(now, call, domain)) {
-                self.count_against_domain(now, &publish, call, &failure);
-            }
-        }
-        self.note_failure(now, &publish, &failure, blame.is_strike);
-
-        let to = self.choose_transition(&publish, &failure, blame);
-        let to = self.wait_for_handler(&publish, call, to);
-        let event = &publish.pending.event.id;
-        if let Transition::Retry { delay, .. } | Transition::Release { delay, .. } = to {
-            self.http(name).record_release(now, event, delay);
-        } else {
-            self.http(name)[call.domain].evidence.forget_event(event);
-        }
-
-        let settlement = publish.pending.settle(to);
-        let settlement = if let FailureKind::Rejected(ending) = failure.kind {
-            settlement.declined(ending)
-        } else {
-            settlement
-        };
-        self.push_settlement(now, settlement);
-    }
-
-    /// Adds a failure to the evidence, and decides how it counts against its event.
-    fn blame_event(
+    /// Judges a request that was not sent.
+    fn pause_destination(
         &mut self,
         now: Monotonic,
-        publish: &InFlight,
-        call: CallRole,
-        failure: &CallFailure,
-    ) -> Blame {
+        publish: InFlight,
+        why: String,
+        retry_after: Option<Duration>,
+    ) -> Settlement {
         let name = &publish.route.destination;
-        let Pending { event, attempt, .. } = &publish.pending;
-        let is_requested_wait = failure.retry_after.is_some() && self.routes.is_push(event, name);
-        let may_count = !matches!(failure.kind, FailureKind::Unsent) && !is_requested_wait;
-        let has_limit = may_count && self.routes.has_attempt_limit(event, name);
-
-        let http = self.http(name);
-        let domain = &mut http[call.domain];
-        domain.has_attempt_limit = has_limit;
-        let last_failure = domain.evidence.last_failure(&event.id, *attempt).map(|failed| failed.at);
-        let is_strike =
-            may_count && call.provider_works_for_others && !Safeguard::StrikeCounts.is_disabled_by_test();
-        let failed = FailedCall {
-            event: &event.id,
-            attempt: *attempt,
-            error: &failure.why,
-            started: call.started,
-            strike: is_strike,
-            in_doubt: matches!(failure.kind, FailureKind::Unknown | FailureKind::HandlerError),
-            asks_to_wait: failure.retry_after.is_some() && !matches!(failure.kind, FailureKind::Busy),
-        };
-        let is_proven = domain.evidence.record_failure(now, failed) == FailureVerdict::Poison && may_count;
-        if !has_limit {
-            return Blame { counts_attempt: is_strike, is_strike, is_proven };
+        self.totals.refused += 1;
+        self.count_towards_outage(now, name, None, &why);
+        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
+        destination.note_cause(&why);
+        let pause = &mut destination.policy.http_mut().pause;
+        if !Safeguard::UnsentPauses.is_disabled_by_test() {
+            pause.extend(now, retry_after.map(capped_retry_after).unwrap_or_default(), &mut self.draw);
         }
+        pause.reason.clone_from(&destination.unavailable_reason);
 
-        // With the user's own limit, a success of any type is enough. A first failure counts too, but makes no dead
-        // letter, because an outage may have just begun.
-        let counts_attempt =
-            http.has_success_since(last_failure.unwrap_or(call.started.minus(RECENT_SUCCESS)));
-        let is_strike = counts_attempt && last_failure.is_some();
-        Blame { counts_attempt, is_strike, is_proven: is_strike }
+        // The delay grows with the age, so that one request that can never be sent pauses the others only rarely.
+        let delay = pause.until.since(now).max(publish.pending.age.min(PAUSE_MAX));
+        let mark = if retry_after.is_none() { self.waiting_mark(name) } else { String::new() };
+        publish.pending.release(delay, why + &mark)
     }
 
-    /// A retry counts the attempt, and a release does not.
-    fn choose_transition(&mut self, publish: &InFlight, failure: &CallFailure, blame: Blame) -> Transition {
+    fn judge_answer(
+        &mut self,
+        now: Monotonic,
+        publish: InFlight,
+        call: &Call,
+        answer: FailedAnswer,
+    ) -> Settlement {
+        let FailedAnswer { reason: why, status, retry_after, kind } = answer;
+        let name = &publish.route.destination;
+        let Pending { ref event, attempt, age, .. } = publish.pending;
+        let delay = retry_after.map(capped_retry_after).unwrap_or_default();
+        match kind {
+            FailureKind::Refused => self.totals.refused += 1,
+            FailureKind::InDoubt => self.totals.unknown += 1,
+            FailureKind::RetryLater if self.routes.has_attempt_limit(event, name) => {
+                let to = if self.retry_policy(event, name).exhausted(attempt, age) {
+                    Transition::Dead { reason: exhausted_reason(attempt, &why) }
+                } else {
+                    Transition::Retry { delay, why }
+                };
+                return publish.pending.settle(to);
+            }
+            FailureKind::RetryLater | FailureKind::NotRun => return publish.pending.release(delay, why),
+        }
+        // A provider's plain 429 may concern only this event, such as its recipient.
+        let is_push = self.routes.is_push(event, name);
+        let asks_for_pause = retry_after.is_some() || is_push && status == 429;
+        let is_own = !asks_for_pause
+            || !is_push && self.http(name).record_pause_request(now, call, &publish.pending)
+            || Safeguard::AnswerPauses.is_disabled_by_test();
+        if is_own {
+            let attempt = FailedAttempt { why, status: Some(status), delay_min: delay, skips_retries: false };
+            return self.judge_attempt(now, publish, call, attempt);
+        }
+
+        if status != 429 {
+            self.count_towards_outage(now, name, Some(status), &why);
+        }
+        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
+        destination.note_cause(&why);
+        let http = destination.policy.http_mut();
+        http.pause.count = 0;
+        http.type_of(&call.lane).answers = 0;
+        let health = http.health_mut(&call.lane);
+        if !is_push {
+            health.record_failure(&call.lane);
+        }
+        let pause = &mut health.pause;
+        pause.extend(now, if is_push { delay.min(TYPE_PAUSE_MAX) } else { delay }, &mut self.draw);
+        pause.reason.clone_from(&destination.unavailable_reason);
+
+        // A provider may answer like this whenever it gets one event, which then must not come back for each probe.
+        let delay =
+            pause.until.since(now).max(if is_push { Duration::ZERO } else { age.min(UNMARKED_WAIT_MAX) });
+        self.report_for_type(now, name, call, CallTrouble::TypePaused, Some(status), &why);
+        publish.pending.release(delay, why)
+    }
+
+    /// Judges a call that got no answer.
+    fn judge_silence(
+        &mut self,
+        now: Monotonic,
+        publish: InFlight,
+        call: &Call,
+        unknown: &UnknownReason,
+    ) -> Settlement {
+        self.totals.unknown += 1;
+        let cause = match unknown {
+            // An event's first timeout is no problem yet, because its handler may only be slow.
+            UnknownReason::ConfirmTimedOut if call.kept_until.is_some() && !call.lane.is_retry => {
+                HANDLER_SLOW.into()
+            }
+            UnknownReason::ConfirmTimedOut => NO_RESPONSE.into(),
+            UnknownReason::Inconclusive(cause) => cause.clone(),
+            UnknownReason::ConnectionLost(_)
+            | UnknownReason::ChannelClosed(_)
+            | UnknownReason::PartitionFailed(_)
+            | UnknownReason::Abandoned => unknown.to_string(),
+        };
+        let why = FailureReason::Unknown(&cause).to_string();
+        if *unknown == UnknownReason::Abandoned {
+            return publish.pending.release(Duration::ZERO, why);
+        }
+
+        if *unknown == UnknownReason::ConfirmTimedOut {
+            self.http(&publish.route.destination).type_of(&call.lane).newest_until = now.plus(HANG_MEMORY);
+        }
+        self.judge_attempt(now, publish, call, FailedAttempt { why, ..FailedAttempt::default() })
+    }
+
+    /// Chooses between a retry and a dead letter.
+    fn judge_attempt(
+        &mut self,
+        now: Monotonic,
+        publish: InFlight,
+        call: &Call,
+        failed: FailedAttempt,
+    ) -> Settlement {
+        let FailedAttempt { mut why, status, delay_min, skips_retries } = failed;
         let name = &publish.route.destination;
         let Pending { ref event, attempt, age, .. } = publish.pending;
         let policy = self.retry_policy(event, name);
-        let why = failure.why.clone();
-        let is_busy = matches!(failure.kind, FailureKind::Busy);
+        let has_limit =
+            self.routes.has_attempt_limit(event, name) && !Safeguard::UserLimit.is_disabled_by_test();
+        self.count_towards_outage(now, name, status, &why);
 
-        // A handler gets the delay that it requests, unless that is too short to replace the backoff.
-        let mut asked = failure.retry_after.map(capped_retry_after);
-        if self.routes.is_push(event, name)
-            && let Some(delay) = asked.take()
-            && delay >= SHORT_WAIT
-        {
-            return Transition::Release { delay, why };
+        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
+        destination.note_cause(&why);
+        let http = destination.policy.http_mut();
+        http.pause.count = 0;
+        let (counted, counts) = http.count_failure(now, call, &publish.pending);
+        let state = http.type_of(&call.lane);
+        let is_provider = state.health.is_none();
+        if is_provider {
+            // Rows that were claimed ahead would only wait if the circuit opens.
+            state.answers = 0;
+        }
+        if is_provider && http.is_provider_down() {
+            http.provider.pause.extend(now, Duration::ZERO, &mut self.draw);
+            http.provider.pause.reason.clone_from(&destination.unavailable_reason);
+        }
+        let handler_wait = call.kept_until.map(|_| http.handler_wait());
+        if counts || http.health_mut(&call.lane).failures >= FAILURES_TO_OPEN && !http.is_down(now) {
+            let trouble = if counts { CallTrouble::EventFails } else { CallTrouble::TypeFails };
+            self.report_for_type(now, name, call, trouble, status, &why);
         }
 
-        // An attempt that does not count never lengthens the backoff. No circuit slows these rows down, so their age does.
-        let backs_off_by_age = !blame.counts_attempt
-            && (blame.is_proven || is_busy)
-            && !Safeguard::AgeBackoff.is_disabled_by_test();
-        let backoff = policy.refused_delay(
-            attempt,
-            if backs_off_by_age { age } else { Duration::ZERO },
-            &mut self.draw,
-        );
-        let wait = |delay: Duration| delay.max(asked.unwrap_or_default());
-
-        // These failures are dead-lettered once proven, whatever attempts are left.
-        let skips_retries = match failure.kind {
-            FailureKind::Rejected(_) => true,
-            FailureKind::Unroutable => policy.unroutable == UnroutablePolicy::Dead,
-            FailureKind::Unsent
-            | FailureKind::Refused
-            | FailureKind::RateLimited
-            | FailureKind::HandlerError
-            | FailureKind::Unknown
-            | FailureKind::Busy => false,
+        let is_too_old = policy.max_age.is_some_and(|age_max| age >= age_max);
+        let needed = if skips_retries || is_too_old {
+            COUNTED_MIN
+        } else {
+            policy.attempts_max.clamp(COUNTED_MIN, COUNTED_MAX)
         };
-        let is_out_of_attempts = skips_retries || policy.exhausted(attempt, age);
+        let is_proven = counts && (counted >= needed || Safeguard::RepeatedFailures.is_disabled_by_test());
+        if is_proven && skips_retries {
+            return publish.pending.settle(Transition::Dead { reason: why });
+        }
+        if (is_proven || has_limit) && policy.exhausted(attempt, age) {
+            return publish.pending.settle(Transition::Dead { reason: exhausted_reason(attempt, &why) });
+        }
 
-        match (blame.counts_attempt, is_out_of_attempts) {
-            (true, true) if blame.is_proven => {
-                Transition::Dead { reason: if skips_retries { why } else { exhausted_reason(attempt, &why) } }
-            }
-            // Out of attempts, but not proven yet. The further strikes do not raise the count beyond its limit.
-            (true, true) => Transition::Release { delay: wait(backoff), why },
-            (true, false) => Transition::Retry { delay: wait(backoff), why },
-            (false, _) if is_busy => Transition::Release { delay: wait(backoff.min(IN_DOUBT_POLL)), why },
-            (false, _) => Transition::Release { delay: asked.unwrap_or(backoff), why },
+        let doublings = if Safeguard::BackoffDoubles.is_disabled_by_test() { 1 } else { attempt };
+        let mut delay = policy.delay(doublings, &mut self.draw);
+        let may_start_early = !has_limit && (counted == 0 || Safeguard::CountedWaits.is_disabled_by_test());
+        if may_start_early && self.waits == Waits::Short {
+            delay = delay.min(UNMARKED_WAIT_MAX);
+        }
+        if let Some(wait) = handler_wait {
+            delay = delay.max(wait);
+            why.push_str(&self.handler_mark(&call.event));
+        } else if !delay_min.is_zero() {
+            delay = delay.max(delay_min);
+        } else if may_start_early {
+            why.push_str(&self.waiting_mark(name));
+        }
+        publish.pending.settle(Transition::Retry { delay, why })
+    }
+
+    /// Returns the end of the reason of a row that may start early (`early.rs`).
+    fn waiting_mark(&self, name: &DestinationName) -> String {
+        match self.waits {
+            Waits::UntilWoken => FailureReason::waiting_mark(name.as_str()),
+            Waits::Short => String::new(),
         }
     }
 
-    /// Counts a failure towards the backlog's circuit, and towards the circuit for new events if it was the
-    /// call of a new event or had a `Retry-After`.
-    fn count_against_domain(
+    /// Counts a failure towards an outage of the whole destination, and reports when that begins.
+    fn count_towards_outage(
         &mut self,
         now: Monotonic,
-        publish: &InFlight,
-        call: CallRole,
-        failure: &CallFailure,
+        name: &DestinationName,
+        status: Option<u16>,
+        why: &str,
     ) {
-        let name = &publish.route.destination;
-        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
-        destination.note_cause(&failure.why);
-        let http = destination.policy.http_mut();
-        http.last_answer.take_if(|_| matches!(failure.kind, FailureKind::Unsent));
-        let are_other_types_down = http.are_other_types_down(call.domain);
-        let domain = &mut http[call.domain];
-        domain.is_rate_limited = matches!(failure.kind, FailureKind::RateLimited);
-        domain.unavailable_reason.clone_from(&destination.unavailable_reason);
-        let was_closed = domain.new_circuit.is_healthy();
-
-        // A `Retry-After` pauses the domain, unless this provider is known to send it for single events.
-        let pause = failure.retry_after.filter(|_| !(was_closed && domain.evidence.delays_single_events()));
-        domain.pause(now, pause.map(capped_retry_after).unwrap_or_default());
-        if pause.is_some()
-            && are_other_types_down
-            && !domain.is_rate_limited
-            && !Safeguard::EndpointPause.is_disabled_by_test()
-        {
-            destination.circuit.record_failure(now, pause, &mut self.draw);
-        }
-
-        // A rejected first attempt leaves nothing in doubt, so keep searching for a healthy event.
-        let refused =
-            matches!(failure.kind, FailureKind::Refused | FailureKind::Unroutable | FailureKind::Rejected(_))
-                && !Safeguard::QuickProbes.is_disabled_by_test();
-        let backlog_opened = if refused && call.is_probe() && call.group == EventGroup::Backlog {
-            domain.backlog_circuit.record_failure_without_backoff(now, pause, &mut self.draw);
-            false
-        } else {
-            domain.backlog_circuit.record_failure(now, pause, &mut self.draw)
-        };
-
-        // A call that started before the circuit opened does not count as its probe.
-        let tests_new_events = call.group == EventGroup::New && (was_closed || call.is_probe());
-        let opened = (tests_new_events || pause.is_some())
-            && domain.new_circuit.record_failure(now, pause, &mut self.draw);
-        if opened && was_closed {
-            // The events that are already waiting become the backlog.
-            domain.backlog_until = Some(now);
-        }
-
-        // The backlog's circuit often opens while new events succeed, which is not worth a log line.
-        let has_recent_success = domain.evidence.has_success_since(now.minus(SILENCE_MAX));
-        if opened || (backlog_opened && !has_recent_success) {
-            let event_type = &publish.pending.event.event_type;
-            if !http.fails_alone(now, call.domain) {
-                self.report(Report::CircuitOpened(name.clone(), failure.why.clone()));
-            } else if self.log_limiter.should_log(now, Some(name), event_type) {
-                self.report(Report::Paused(
-                    route_scope(name, event_type, &publish.route.key),
-                    failure.why.clone(),
-                ));
-            }
+        let http = self.http(name);
+        http.failures = http.failures.saturating_add(1);
+        http.failed_at = now;
+        let has_pushes = http.types.values().any(|state| state.health.is_some());
+        if http.failures == FAILURES_TO_OPEN && self.log_limiter.should_log(now, Some(name), "") {
+            let trouble = if has_pushes { CallTrouble::EndpointFails } else { CallTrouble::ProviderFails };
+            self.report(Report::Calls {
+                trouble,
+                destination: name.clone(),
+                event: None,
+                status,
+                why: why.into(),
+            });
         }
     }
 
-    /// Updates the totals, and logs an event that is unroutable or fails while others succeed.
-    fn note_failure(&mut self, now: Monotonic, publish: &InFlight, failure: &CallFailure, strike: bool) {
-        match failure.kind {
-            FailureKind::Unsent | FailureKind::Refused | FailureKind::RateLimited => self.totals.refused += 1,
-            FailureKind::Unknown | FailureKind::HandlerError => self.totals.unknown += 1,
-            FailureKind::Unroutable => self.totals.unroutable += 1,
-            FailureKind::Busy | FailureKind::Rejected(_) => {}
-        }
-        let name = &publish.route.destination;
-        let event = &publish.pending.event;
-        let unroutable = matches!(failure.kind, FailureKind::Unroutable);
-        if (strike || unroutable) && self.log_limiter.should_log(now, Some(name), &event.event_type) {
-            let report = if strike { Report::Accused } else { Report::Unroutable };
-            self.report(report(event.id.clone(), name.clone(), failure.why.clone()));
+    fn report_for_type(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        call: &Call,
+        trouble: CallTrouble,
+        status: Option<u16>,
+        why: &str,
+    ) {
+        if self.log_limiter.should_log(now, Some(name), &call.lane.event_type) {
+            let event = Some((call.event.clone(), call.lane.event_type.to_string()));
+            self.report(Report::Calls { trouble, destination: name.clone(), event, status, why: why.into() });
         }
     }
 }

@@ -1,261 +1,267 @@
-//! The state of an HTTP destination, and its division into failure domains (`domain.rs`).
-//!
-//! All events of a provider share one domain. The URL of a push serves many handlers, so each event type has its own.
-//! If the whole endpoint is down, all of them fail. The first response then closes the circuits of all, so that their
-//! backlogs are sent together, in order. A domain that fails again after that *fails alone*, and waits for a success
-//! of its own.
-//!
-//! Each domain has two circuits: one for new events, and one for the backlog and the retries.
+//! What a relay remembers about an HTTP destination and its event types. A restart forgets all of it.
 
-use std::collections::BTreeMap;
-use std::ops::{Index, IndexMut};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::event::{Event, EventId};
-use crate::failure::FailureHistory;
-use crate::lease::{Claim, PublishId};
-use crate::ports::Claimed;
-use crate::relay::failures::recall::{EventTypes, POSTPONEMENT_MAX};
-use crate::route::{DestinationName, Limits, RouteTable};
-use crate::time::Monotonic;
-
-use super::domain::{CallTurn, EventGroup, FailureDomain};
-use super::kept::KeptSlot;
-use super::schedule::CallSchedule;
-use super::wait::Waking;
+use crate::event::EventId;
+use crate::failure::{FailureHistory, ProbeTimer};
+use crate::lease::PublishId;
+use crate::route::Limits;
 use crate::safeguard::Safeguard;
+use crate::time::{Monotonic, RandomSource};
 
-/// Maximum number of event types with their own domain. Further types use [`DomainId::SHARED`] and obey its
-/// circuits, so the failures of one such type can delay the others.
-const TYPES_MAX: usize = 256;
-/// Maximum number of released rows whose due time is remembered.
-const RELEASED_MAX: usize = 10_000;
-/// A column may round a due time down by this much.
-const DUE_TIME_PRECISION: Duration = Duration::from_secs(1);
+use super::early::EarlyStart;
 
-/// After this long without an answer, the whole destination may be down.
-pub(super) const SILENCE_MAX: Duration = Duration::from_mins(1);
+/// Failures in a row that are reported as an outage. As many of first calls open a provider's circuit.
+pub(super) const FAILURES_TO_OPEN: u32 = 5;
+/// Failures in a row after which a type starts one retry per [`SLOW_RETRY_INTERVAL`].
+const FAILURES_TO_SLOW: usize = 100;
+pub(super) const SLOW_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The first calls that must have succeeded in a row before a failure is blamed on its event.
+const WITNESSES: u32 = 2;
+/// The longest pause that the receiver has not asked for.
+pub(super) const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// An outage is no longer reported this long after its last failure, because another relay may have sent the events.
+const OUTAGE_MEMORY: Duration = Duration::from_mins(2);
+/// Beyond this number, the types without rows are forgotten. A claim's query must list those that wait.
+const TYPES_MAX: usize = 1_000;
+/// The number of events whose counted failures are remembered, and when a full history forgets an event.
+const COUNTED_MAX: usize = 10_000;
+const COUNTED_MEMORY: Duration = Duration::from_hours(3);
 
-/// The index of a failure domain within its destination.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct DomainId(pub(super) usize);
-
-impl DomainId {
-    /// The domain of all events whose type has none of its own.
-    pub(super) const SHARED: Self = Self(0);
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LaneId {
+    pub(super) event_type: Arc<str>,
+    pub(super) is_retry: bool,
 }
 
-/// The role of an HTTP call that is in flight.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct CallRole {
+#[derive(Debug, Default)]
+pub(super) struct LaneState {
+    pub(super) queued: usize,
+    /// The calls that have a slot.
+    pub(super) running: usize,
+    /// The lane loses a tie to those with an earlier time.
+    pub(super) yields_until: Monotonic,
+    /// Whether the table is known to have further due rows.
+    pub(super) is_waiting: bool,
+    /// Whether its rows have filled a claim since the relay last saw the end of the due rows.
+    pub(super) has_filled_claim: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct TypeState {
+    /// First calls, then retries.
+    pub(super) lanes: [LaneState; 2],
+    /// `None` for the events of a provider, which share [`HttpPolicy::provider`].
+    pub(super) health: Option<Health>,
+    /// The usual duration of a call.
+    pub(super) average: Option<Duration>,
+    /// The calls that have ended since the type was last paused or overloaded.
+    pub(super) answers: usize,
+    /// The newest first calls go first until then: for a minute after a timeout, and a second after a successful probe.
+    pub(super) newest_until: Monotonic,
+}
+
+impl TypeState {
+    pub(super) const fn running(&self) -> usize {
+        self.lanes[0].running + self.lanes[1].running
+    }
+}
+
+/// The recent results of one type of pushes, or of a provider.
+#[derive(Debug, Default)]
+pub(super) struct Health {
+    /// The failures since the last success, and those of them that were first calls.
+    pub(super) failures: u32,
+    pub(super) first_failures: u32,
+    pub(super) pause: Pause,
+    pub(super) next_slow_retry: Monotonic,
+    /// The first calls that have succeeded in a row, and when the last of them ended.
+    pub(super) first_successes: u32,
+    pub(super) first_success_at: Monotonic,
+}
+
+impl Health {
+    pub(super) const fn record_failure(&mut self, lane: &LaneId) {
+        self.failures = self.failures.saturating_add(1);
+        if !lane.is_retry {
+            self.first_failures = self.first_failures.saturating_add(1);
+            self.first_successes = 0;
+        }
+    }
+
+    /// Returns whether the last first calls have succeeded, and one of them after `time`.
+    pub(super) fn has_worked_since(&self, time: Monotonic) -> bool {
+        let witnesses = if Safeguard::TwoWitnesses.is_disabled_by_test() { 1 } else { WITNESSES };
+        self.first_successes >= witnesses && self.first_success_at > time
+    }
+}
+
+/// A time without calls. It doubles until the receiver works again.
+#[derive(Debug, Default)]
+pub(super) struct Pause {
+    pub(super) until: Monotonic,
+    /// The pauses in a row.
+    pub(super) count: u32,
+    /// The `last_error` for the untried rows that go back to their table.
+    pub(super) reason: String,
+}
+
+impl Pause {
+    /// Begins the next pause, unless one is in force, and makes it last as long as the receiver has `asked`.
+    pub(super) fn extend(&mut self, now: Monotonic, asked: Duration, draw: &mut impl RandomSource) {
+        if now >= self.until {
+            self.until = now.plus(ProbeTimer::jittered_backoff(self.count, PAUSE_MAX, draw));
+            self.count = self.count.saturating_add(1);
+        }
+        self.until = self.until.max(now.plus(asked));
+    }
+}
+
+/// Which calls of a type may start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Gate {
+    All,
+    /// One call, which tests a provider whose circuit is open.
+    Probe,
+    Nothing,
+}
+
+/// A call that has a slot.
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    pub(super) event: EventId,
+    pub(super) lane: LaneId,
     pub(super) started: Monotonic,
-    pub(super) domain: DomainId,
-    /// Whether the event is new, in the backlog or a retry. This selects the domain's circuit.
-    pub(super) group: EventGroup,
-    /// The priority with which the row left the queue.
-    pub(super) turn: CallTurn,
-    /// Whether other events showed a working provider between this event's last failure and this call. Only then can
-    /// another failure count against the event (`evidence.rs`).
-    pub(super) provider_works_for_others: bool,
+    /// Set if the call has timed out, and keeps its slot until then at most (`kept.rs`).
+    pub(super) kept_until: Option<Monotonic>,
 }
 
-impl CallRole {
-    pub(super) fn is_oldest_of_backlog(self) -> bool {
-        self.turn == CallTurn::InOrder && self.group.is_risky()
-    }
-
-    pub(super) const fn is_probe(self) -> bool {
-        matches!(self.turn, CallTurn::Probe)
-    }
+/// The failures that have counted against an event.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Counted {
+    pub(super) failures: u32,
+    pub(super) last_at: Monotonic,
 }
 
 #[derive(Debug)]
 pub(crate) struct HttpPolicy {
     pub(crate) limits: Limits,
-    /// The calls that have a slot: those in flight, and those in `kept`.
-    pub(super) calls: BTreeMap<PublishId, CallRole>,
-    /// The pushes that keep their slot after their timeout (`kept.rs`).
-    pub(super) kept: BTreeMap<PublishId, KeptSlot>,
-    /// When the latest answered call started. A request that cannot be sent resets it.
-    pub(super) last_answer: Option<Monotonic>,
-    domains: Vec<FailureDomain>,
-    by_type: BTreeMap<String, DomainId>,
-    uses_shared_domain: bool,
-    /// The priorities of the queued rows (`schedule.rs`).
-    pub(crate) schedule: CallSchedule,
-    /// When to make the rows due that wait in their table for the end of an outage (`wait.rs`).
-    pub(super) waking: Waking,
-    /// When the rows that this relay has released after failures become due.
-    released: FailureHistory<EventId, Monotonic>,
-}
-
-impl Index<DomainId> for HttpPolicy {
-    type Output = FailureDomain;
-
-    fn index(&self, id: DomainId) -> &FailureDomain {
-        &self.domains[id.0]
-    }
-}
-
-impl IndexMut<DomainId> for HttpPolicy {
-    fn index_mut(&mut self, id: DomainId) -> &mut FailureDomain {
-        &mut self.domains[id.0]
-    }
+    pub(super) types: BTreeMap<Arc<str>, TypeState>,
+    /// Whether a type of pushes has been seen beside another type.
+    pub(super) has_several_types: bool,
+    /// The lane and the arrival of each row of `DestinationState::waiting`, at the same position.
+    pub(super) queue: VecDeque<(LaneId, Monotonic)>,
+    pub(super) calls: BTreeMap<PublishId, Call>,
+    pub(super) provider: Health,
+    /// The probes since the last success.
+    pub(super) probes: u32,
+    /// The pause after an unsent request.
+    pub(super) pause: Pause,
+    /// The failures of all types since the last success, and when the last one happened.
+    pub(super) failures: u32,
+    pub(super) failed_at: Monotonic,
+    /// The usual duration of a call of any type.
+    pub(super) average: Option<Duration>,
+    pub(super) counted: FailureHistory<EventId, Counted>,
+    pub(super) early: EarlyStart,
 }
 
 impl HttpPolicy {
-    pub(crate) fn new(now: Monotonic, limits: Limits) -> Self {
+    pub(crate) fn new(limits: Limits) -> Self {
         Self {
             limits,
+            types: BTreeMap::new(),
+            has_several_types: false,
+            queue: VecDeque::new(),
             calls: BTreeMap::new(),
-            kept: BTreeMap::new(),
-            last_answer: None,
-            domains: vec![FailureDomain::new(now, None)],
-            by_type: BTreeMap::new(),
-            uses_shared_domain: false,
-            schedule: CallSchedule::default(),
-            waking: Waking::at_start(),
-            released: FailureHistory::new(RELEASED_MAX, POSTPONEMENT_MAX),
+            provider: Health::default(),
+            probes: 0,
+            pause: Pause::default(),
+            failures: 0,
+            failed_at: Monotonic::default(),
+            average: None,
+            counted: FailureHistory::new(COUNTED_MAX, COUNTED_MEMORY),
+            early: EarlyStart::at_start(),
         }
     }
 
-    pub(crate) fn expire(&mut self, now: Monotonic) {
-        self.expire_kept_slots(now);
-        for domain in &mut self.domains {
-            domain.throughput.expire(now);
+    /// Returns the id of a lane, and creates the state of its type. `is_push` is false if that is not known.
+    pub(super) fn lane_id(&mut self, event_type: &str, is_retry: bool, is_push: bool) -> LaneId {
+        let event_type = if let Some((known, _)) = self.types.get_key_value(event_type) {
+            Arc::clone(known)
+        } else {
+            self.forget_idle_types();
+            event_type.into()
+        };
+
+        let state = self.types.entry(Arc::clone(&event_type)).or_default();
+        if is_push && !Safeguard::HealthPerType.is_disabled_by_test() {
+            state.health.get_or_insert_default();
+        }
+        self.has_several_types |= is_push && self.types.len() > 1;
+        LaneId { event_type, is_retry }
+    }
+
+    fn forget_idle_types(&mut self) {
+        if self.has_many_types() {
+            let is_busy = |lane: &LaneState| lane.queued + lane.running > 0 || lane.is_waiting;
+            self.types.retain(|_, state| state.lanes.iter().any(is_busy));
         }
     }
 
-    pub(crate) fn record_claim(&mut self, began: Monotonic, claimed: &Claimed) {
-        self.waking.record_claim(began, claimed.more && !claimed.claims.is_empty());
+    pub(super) fn has_many_types(&self) -> bool {
+        self.types.len() >= TYPES_MAX
     }
 
-    /// Returns the end of the pause after an outage or of a kept slot, or the next review, which may find that a type is
-    /// slow.
-    pub(crate) fn next_timer(&self) -> Option<Monotonic> {
-        let review = self.schedule.next_review().filter(|_| self.must_find_other_types());
-        self.waking.timer().into_iter().chain(review).chain(self.kept.values().map(|slot| slot.ends)).min()
+    pub(super) fn type_of(&mut self, id: &LaneId) -> &mut TypeState {
+        self.types.entry(Arc::clone(&id.event_type)).or_default()
     }
 
-    /// Returns the event's domain, and creates it for the first push of a type.
-    pub(super) fn domain_of(
-        &mut self,
-        now: Monotonic,
-        routes: &RouteTable,
-        name: &DestinationName,
-        event: &Event,
-    ) -> DomainId {
-        if !routes.is_push(event, name) || Safeguard::DomainPerType.is_disabled_by_test() {
-            self.uses_shared_domain = true;
-            return DomainId::SHARED;
-        }
-        match self.by_type.get(&event.event_type) {
-            Some(id) => *id,
-            None if self.by_type.len() == TYPES_MAX => DomainId::SHARED,
-            None => {
-                let id = DomainId(self.domains.len());
-                self.domains.push(FailureDomain::new(now, Some(event.event_type.clone())));
-                self.by_type.insert(event.event_type.clone(), id);
-                id
-            }
+    pub(super) fn lane(&mut self, id: &LaneId) -> &mut LaneState {
+        &mut self.type_of(id).lanes[usize::from(id.is_retry)]
+    }
+
+    pub(super) fn health<'s>(&'s self, state: &'s TypeState) -> &'s Health {
+        state.health.as_ref().unwrap_or(&self.provider)
+    }
+
+    pub(super) fn health_mut(&mut self, id: &LaneId) -> &mut Health {
+        let own = self.types.get_mut(&id.event_type).and_then(|state| state.health.as_mut());
+        own.unwrap_or(&mut self.provider)
+    }
+
+    pub(super) fn gate(&self, now: Monotonic, state: &TypeState) -> Gate {
+        if now < self.pause.until.max(self.health(state).pause.until) {
+            Gate::Nothing
+        } else if state.health.is_some() || !self.is_provider_down() {
+            Gate::All
+        } else if self.calls.values().any(|call| self.types[&call.lane.event_type].health.is_none()) {
+            Gate::Nothing
+        } else {
+            Gate::Probe
         }
     }
 
-    pub(super) fn known_domain(&self, event_type: Option<&str>) -> DomainId {
-        event_type.and_then(|event_type| self.by_type.get(event_type)).copied().unwrap_or(DomainId::SHARED)
+    pub(super) fn is_provider_down(&self) -> bool {
+        self.provider.first_failures >= FAILURES_TO_OPEN && !Safeguard::ProviderCircuit.is_disabled_by_test()
     }
 
-    /// Returns whether several domains have been seen, and so share the slots.
-    pub(super) fn has_several_types(&self) -> bool {
-        self.by_type.len() + usize::from(self.uses_shared_domain) > 1
-    }
-
-    /// Returns whether claims must go on behind the backlog of a slow type. A kept slot may stay taken for minutes, so
-    /// the relay then also looks for types that it has not seen yet.
-    pub(super) fn must_find_other_types(&self) -> bool {
-        self.has_several_types() || !self.kept.is_empty()
-    }
-
-    /// Returns the domain whose pace may limit the claims.
-    pub(super) fn only_domain(&self) -> Option<DomainId> {
-        (!self.must_find_other_types()).then_some(DomainId(self.domains.len() - 1))
-    }
-
-    pub(super) fn domain_ids(&self) -> impl Iterator<Item = DomainId> + use<> {
-        (0..self.domains.len()).map(DomainId)
-    }
-
-    /// Returns the event types of the domains that `is_chosen` accepts.
-    pub(super) fn event_types(&self, is_chosen: impl Fn(DomainId) -> bool) -> EventTypes {
-        // The types of the shared domain are not recorded. If it is chosen, list the types to leave out instead.
-        let has_shared = is_chosen(DomainId::SHARED);
-        let listed = self.by_type.iter().filter(|(_, id)| is_chosen(**id) != has_shared);
-        let listed = listed.map(|(event_type, _)| event_type.clone()).collect();
-        if has_shared { EventTypes::Except(listed) } else { EventTypes::Only(listed) }
-    }
-
-    pub(super) fn has_success_since(&self, moment: Monotonic) -> bool {
-        self.domains.iter().any(|domain| domain.evidence.has_success_since(moment))
-    }
-
-    /// Returns whether the circuits of all types but this one are open.
-    pub(super) fn are_other_types_down(&self, id: DomainId) -> bool {
-        self.by_type.values().all(|other| *other == id || !self[*other].new_circuit.is_healthy())
-    }
-
-    /// Returns whether the domain's failures are known to be no outage of the whole destination.
-    pub(super) fn fails_alone(&self, now: Monotonic, id: DomainId) -> bool {
-        let has_later_answer = |since: Monotonic| self.last_answer > Some(since.max(now.minus(SILENCE_MAX)));
-        self[id].is_rate_limited || self[id].failing_since.is_some_and(has_later_answer)
-    }
-
-    /// Returns whether a circuit is open because the whole destination may be down.
-    pub(crate) fn has_open_circuit(&self, now: Monotonic) -> bool {
-        let mut domains = self.domain_ids().filter(|id| !self.fails_alone(now, *id)).map(|id| &self[id]);
-        domains.any(|domain| domain.new_circuit.is_open(now) || domain.backlog_circuit.is_open(now))
-    }
-
-    /// Records the answer to a call. Returns whether rows wait in the table for this recovery.
-    pub(super) fn record_response(&mut self, now: Monotonic, call: CallRole) -> bool {
-        let earlier_answer = self.last_answer;
-        self.last_answer = earlier_answer.max(Some(call.started));
-
-        let mut has_changed = self[call.domain].record_response(now, call);
-        let mut has_waiting_rows = false;
-        for domain in &mut self.domains {
-            // A call that began before the failures does not show that they have ended.
-            let is_first_answer = |since| {
-                earlier_answer < Some(since)
-                    && call.started >= since
-                    && !Safeguard::ResumeAllTypes.is_disabled_by_test()
-            };
-            // Events with a limit must use up their attempts while the endpoint works.
-            let must_be_tried = domain.has_attempt_limit
-                && !domain.is_healthy()
-                && !Safeguard::LimitedTypes.is_disabled_by_test();
-            if domain.failing_since.is_some_and(|since| is_first_answer(since) || must_be_tried) {
-                domain.close_circuits(now);
-                has_changed = true;
-            }
-            has_waiting_rows |= domain.is_healthy() && std::mem::take(&mut domain.has_waiting_rows);
-        }
-
-        if has_changed {
-            self.schedule.invalidate();
-        }
-        has_waiting_rows
-    }
-
-    /// Remembers when a row that went back to its table is due, for [`Self::has_returned_early`].
-    pub(super) fn record_release(&mut self, now: Monotonic, id: &EventId, delay: Duration) {
-        if delay > DUE_TIME_PRECISION {
-            self.released.record(now, id.clone(), now.plus(delay).minus(DUE_TIME_PRECISION));
+    /// Returns how many further retries the relay may claim for a type.
+    pub(super) fn retries_allowed(&self, now: Monotonic, state: &TypeState) -> usize {
+        let Health { failures, next_slow_retry, .. } = *self.health(state);
+        let LaneState { queued, running, .. } = state.lanes[1];
+        match FAILURES_TO_SLOW.saturating_sub(failures as usize) {
+            _ if Safeguard::SlowRetries.is_disabled_by_test() => usize::MAX,
+            0 => usize::from(queued == 0 && now >= next_slow_retry),
+            FAILURES_TO_SLOW => FAILURES_TO_SLOW.max(self.limits.window).saturating_sub(queued),
+            left => left.saturating_sub(queued + running),
         }
     }
 
-    /// Returns true, once, if the row was claimed before the due time that this relay gave it. An operator or a
-    /// recall (`recall.rs`) has then made it due.
-    pub(super) fn has_returned_early(&mut self, now: Monotonic, claim: &Claim) -> bool {
-        self.released.remove(&claim.event.id).is_some_and(|due| now < due)
+    /// Returns whether all recent calls have failed, so that the whole destination may be down.
+    pub(crate) fn is_down(&self, now: Monotonic) -> bool {
+        self.failures >= FAILURES_TO_OPEN && now.since(self.failed_at) < OUTAGE_MEMORY
     }
 }

@@ -97,6 +97,11 @@ impl Chains {
                 .is_some_and(|rows| !rows.is_empty())
     }
 
+    /// Returns the claims that wait behind a head, in no particular order.
+    pub(crate) fn followers_mut(&mut self) -> impl Iterator<Item = &mut Claim> {
+        self.followers.values_mut().flatten()
+    }
+
     pub(crate) fn has_stalled_aggregates(&self) -> bool {
         !self.stalled.is_empty()
     }
@@ -215,8 +220,11 @@ impl Chains {
 
 impl<D: RandomSource> Relay<D> {
     pub(crate) fn start_next_in_chain(&mut self, now: Monotonic, finished: &Settlement) {
+        let heads = self.chains.heads.len();
         if let Some(claim) = self.chains.next(finished) {
             self.route_claim(now, claim);
+        } else if self.chains.heads.len() < heads {
+            self.record_chain_end(now, finished);
         }
     }
 

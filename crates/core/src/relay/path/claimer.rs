@@ -15,6 +15,7 @@ use crate::ports::{Claimed, StoreError};
 use crate::relay::destination::DestinationState;
 use crate::relay::failures::circuit::Admission;
 use crate::relay::failures::recall::RecallState;
+use crate::relay::path::sizing::AUTOMATIC_BATCH_ROWS;
 use crate::relay::settings::{DeadHead, Order, RelaySettings};
 use crate::relay::{Command, Relay, RelayPhase, Report};
 use crate::route::DestinationName;
@@ -77,24 +78,37 @@ impl<D: RandomSource> Relay<D> {
         let may_skip_rows = self.destinations.len() > 1 || self.has_stalled_lanes();
         let rows = self.sizes().batch_rows.min(self.claim_limit.rows);
         if admissions.any(|admission| admission == Admission::Full) || self.destinations.is_empty() {
-            Some(self.room_for_claim().map_or(rows, |room| room.min(rows))).filter(|rows| *rows > 0)
+            Some(rows)
         } else {
             probe.then_some(if may_skip_rows { rows } else { 1 })
         }
     }
 
+    /// Returns the most rows of a claim for lanes that can start them all. Unless the user has set `batch_rows`, that is
+    /// all the room, which makes up for the claims that look for other lanes.
+    pub(crate) fn refill_limit(&self, limit: u32) -> u32 {
+        let room = u32::try_from(self.sizes().held_rows.saturating_sub(self.held())).unwrap_or(u32::MAX);
+        if self.settings.batch_rows == AUTOMATIC_BATCH_ROWS {
+            room.min(self.claim_limit.rows).max(limit)
+        } else {
+            limit
+        }
+    }
+
     /// Emits the command to claim, if a claim is due and allowed.
     pub(crate) fn claim(&mut self, now: Monotonic) {
-        if now < self.claim_due || self.handover.standby().is_some() {
+        if now < self.claim_due && !self.may_refill_lanes() || self.handover.standby().is_some() {
             return;
         }
         let Some(limit) = self.claim_size(now) else { return };
+        let Some((limit, quotas)) = self.plan_lanes(now, limit) else { return };
         let bits = if Safeguard::FreshToken.is_disabled_by_test() { MUTANT_TOKEN } else { self.draw.bits() };
         let mut request = ClaimRequest::new(limit, self.settings.batch_bytes, self.settings.lease, bits, now);
         // A new count makes a leader rewind. It need not read the stalled types, whose rows would only wait.
         request.rewinds = self.rewind.count;
         request.stalled_types = self.stalled_types();
         request.held_bytes = self.held_bytes();
+        request.quotas = quotas;
         self.claiming = true;
         self.claim_limit.record_request(now, limit);
         self.commands.push_back(Command::Claim(request));
@@ -110,9 +124,6 @@ impl<D: RandomSource> Relay<D> {
             self.recall = RecallState::Ready;
         }
 
-        for destination in self.destinations.values_mut() {
-            destination.policy.record_claim(self.claim_limit.began, &claimed);
-        }
         self.route_waits.record_claim();
         self.claim_limit.record_rows(&claimed, self.settings.batch_bytes);
         self.claim_backoff.record_success();
@@ -127,6 +138,7 @@ impl<D: RandomSource> Relay<D> {
         };
         // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
         self.claim_due = if claimed.more && progress > 0 { now } else { now.plus(self.poll) };
+        self.record_lanes(now, &claimed);
 
         for settlement in claimed.malformed {
             let settlement = self.postpone_if_systemic(now, settlement);
@@ -144,7 +156,7 @@ impl<D: RandomSource> Relay<D> {
                 publishable.extend(self.chains.add_claim(claim));
             }
         }
-        for claim in publishable {
+        for claim in self.release_beyond_quotas(now, publishable) {
             self.route_claim(now, claim);
         }
     }

@@ -39,7 +39,9 @@ impl<D: RandomSource> Relay<D> {
         route: Route,
         mode: PublishMode,
     ) -> Option<PublishId> {
-        match claim.start(now, self.publish_limits(&route.destination), route.clone()) {
+        let is_broker = self.destinations[&route.destination].policy.is_broker();
+        let start = if is_broker { Claim::start } else { Claim::start_renewed };
+        match start(claim, now, self.publish_limits(&route.destination), route.clone()) {
             Ok((publish, pending)) => Some(self.begin_publish(now, publish, pending, route, mode)),
             Err(settlement) => {
                 self.push_settlement(now, settlement);

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::{Event, EventId};
+use consign_core::lanes::Lane;
 use consign_core::lease::ClaimRequest;
-use consign_core::outcome::{Outcome, answer_reason};
+use consign_core::outcome::{FailureKind, Outcome};
 use consign_core::ports::{Claimed, Readiness, StoreError};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
@@ -20,7 +21,7 @@ use consign_core::source::{
 use super::traffic::{State, Traffic};
 use super::{Process, Rule};
 use crate::draw::Seeded;
-use crate::harness::{self, confirmed, event, queue_full, seconds, unroutable};
+use crate::harness::{self, answered, confirmed, event, queue_full, seconds, select_rows, unroutable};
 
 const LEASE_TOKEN: u128 = 1;
 /// The rules compare the times of results, so no two results are simultaneous.
@@ -83,6 +84,7 @@ impl Process for RelayProcess {
                 Command::Publish(id, _, publish) => Input::Outcome(id, self.outcome(traffic, &publish.event)),
                 Command::Settle(batch) if has_source_table => self.settle_source(traffic, batch),
                 Command::Settle(batch) => settle(traffic, batch),
+                Command::Renew(_) => unreachable!("every call is answered at once"),
                 Command::Sweep(_) => Input::Swept(Swept { returned: 0, dead: 0 }),
                 Command::ShareTrouble(_) => {
                     Input::TroubleUnshared(StoreError::Schema("no such table".into()))
@@ -100,18 +102,17 @@ impl RelayProcess {
         match self.rule {
             _ if !traffic.fails(index(event.id.as_str())) => confirmed(),
             Rule::RouteCircuit => unroutable(),
-            Rule::Evidence | Rule::Push => {
-                Outcome::Refused { reason: answer_reason(403, "", b""), retry_after: None }
-            }
+            Rule::Evidence | Rule::Push => answered(FailureKind::Refused, 403, None),
             Rule::Stall => queue_full(),
             Rule::Unreadable | Rule::Attribution => confirmed(),
         }
     }
 
     fn claim(&self, traffic: &mut Traffic, request: &ClaimRequest) -> Claimed {
-        let due = traffic.due();
-        let mut claimed = Claimed { more: due.len() > request.limit as usize, ..Claimed::default() };
-        for id in due.into_iter().take(request.limit as usize) {
+        let lane =
+            |id: usize| Lane::new(None, traffic.messages[id].event_type, traffic.messages[id].attempts > 0);
+        let (ids, mut claimed) = select_rows(request, traffic.due(), lane);
+        for id in ids {
             traffic.messages[id].state = State::Claimed;
             let message = &traffic.messages[id];
             if self.rule == Rule::Unreadable && traffic.fails(id) {

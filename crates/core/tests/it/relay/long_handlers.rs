@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use consign_core::failure::FailureReason;
 use consign_core::relay::{Command, Input};
-use consign_core::route::Limits;
 
-use super::system::{System, app, routes};
+use super::system::System;
 use crate::harness::seconds;
 
 const FOREVER: Duration = Duration::from_hours(24);
@@ -34,61 +33,28 @@ fn a_batch_of_long_jobs_runs_seven_at_a_time_beside_the_other_types() {
 }
 
 #[test]
-fn a_fresh_relay_finds_another_type_behind_the_backlog_of_a_hanging_one() {
-    for backlog in [8, 3000] {
-        let mut system = with_long_handlers(&["Mail"], FOREVER);
-        system.insert("Mail", backlog);
-        system.run(seconds(16));
+fn hanging_types_leave_a_slot_to_a_type_that_has_been_seen() {
+    let mut system = with_long_handlers(&["Mail", "Paid"], FOREVER);
+    system.run_healthy_traffic(1);
+    system.insert("Mail", 8);
+    system.insert("Paid", 8);
+    system.run(seconds(16));
 
-        system.run_healthy_traffic(200);
+    system.run_healthy_traffic(200);
 
-        assert_eq!(system.running_max, 8);
-        system.assert_healthy_events_were_prompt();
-    }
+    assert_eq!(system.running_max, 7);
+    system.assert_healthy_events_were_prompt();
 }
 
 #[test]
-fn two_hanging_types_keep_every_slot_and_the_others_share_the_extra_one() {
-    let mut system = with_long_handlers(&["Mail", "Paid"], FOREVER);
-    // Types that hang from the same moment would share seven slots, and leave the last one free.
-    system.insert("Mail", 7);
-    system.run(seconds(1));
-    system.insert("Paid", 50);
+fn no_further_handler_starts_while_all_slots_are_kept() {
+    let mut system = with_long_handlers(&["Mail"], FOREVER);
     system.insert("Mail", 50);
     system.run(seconds(16));
 
     system.run_healthy_traffic(100);
 
-    assert_eq!(system.running_max, 8);
-    system.assert_healthy_events_were_prompt();
-}
-
-#[test]
-fn a_second_hanging_type_takes_the_extra_slot_only_once() {
-    let mut system = with_long_handlers(&["Mail", "Paid"], FOREVER);
-    system.insert("Mail", 50);
-    system.run(seconds(1));
-    system.insert("Paid", 50);
-    system.run(seconds(31));
-
-    system.run_healthy_traffic(250);
-
-    assert_eq!(system.running_max, 9);
-    system.assert_healthy_events_were_prompt();
-}
-
-#[test]
-fn an_event_does_not_wait_for_one_of_its_aggregate_that_has_no_slot() {
-    let mut system = System { aggregate_rows: 1000, ..with_long_handlers(&["Mail"], FOREVER) };
-    // Too few pushes time out to open the type's circuit.
-    system.relays.clear();
-    system.start_relay(routes().with_limits(app(), Limits { window: 2, deadline: seconds(15) }));
-    system.insert("Mail", 5);
-    system.run(seconds(16));
-
-    system.run_healthy_traffic(30);
-
-    system.assert_healthy_events_were_prompt();
+    assert_eq!((system.called.len(), system.running_max), (8, 8));
 }
 
 #[test]
@@ -100,7 +66,7 @@ fn a_slot_is_kept_for_five_minutes_at_most() {
     assert_eq!(system.running.len(), 8);
 
     system.run(seconds(35));
-    assert!(system.running.len() > 8, "a probe tests the handler again");
+    assert!(system.running.len() > 8, "further pushes start");
 }
 
 #[test]
@@ -123,17 +89,6 @@ fn a_late_success_is_recorded_at_once_and_only_a_longer_wait_is_a_problem() {
     system.run(seconds(11));
 
     assert_eq!((system.pending.len(), system.relays[0].totals().sent, system.called.len()), (0, 1, 1));
-}
-
-#[test]
-fn rows_behind_a_burst_of_timeouts_name_that_cause() {
-    let mut system = with_long_handlers(&["Mail"], seconds(20));
-    system.insert("Mail", 24);
-
-    system.run(seconds(18));
-
-    let errors: Vec<&str> = system.rows.iter().map(|row| row.last_error.as_str()).collect();
-    assert!(errors.iter().any(|error| FailureReason::parse(error).is_call_timeout()), "{errors:?}");
 }
 
 #[test]

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use consign_core::lanes::Lane;
 use consign_core::lease::{Publish, PublishId};
-use consign_core::outcome::{Outcome, UnknownReason};
+use consign_core::outcome::{FailureKind, Outcome};
 use consign_core::ports::{Claimed, Readiness, StoreError};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
@@ -14,7 +15,7 @@ use consign_core::systemic::SystemicFailure;
 use consign_core::time::Monotonic;
 
 use crate::draw::Seeded;
-use crate::harness::{confirmed, event, millis, rule, seconds, timed_out};
+use crate::harness::{answered, confirmed, event, millis, rule, seconds, select_rows, timed_out};
 
 /// The handler of this type succeeds after four seconds.
 pub const SLOW_TYPE: &str = "Invoice";
@@ -75,7 +76,7 @@ pub fn routes() -> RouteTable {
 }
 
 pub fn unavailable(retry_after: Option<Duration>) -> Outcome {
-    Outcome::Unknown(UnknownReason::Answered { status: 503, retry_after })
+    answered(FailureKind::InDoubt, 503, retry_after)
 }
 
 impl System {
@@ -174,9 +175,15 @@ impl System {
     fn answer(&mut self, command: Command) -> Input {
         match command {
             Command::Claim(request) => {
-                let limit = request.limit as usize;
-                let due = self.pending.extract_if(..(self.now, usize::MAX), |_| true).take(limit);
-                let claim = |(_, id): (Monotonic, usize)| {
+                let due = self.pending.range(..(self.now, usize::MAX)).map(|(_, id)| *id);
+                let due = due
+                    .take(if request.is_filtered() { usize::MAX } else { request.limit as usize })
+                    .collect();
+                let lane = |id: usize| Lane::new(None, self.rows[id].event_type, self.rows[id].attempts > 0);
+                let (ids, claimed) = select_rows(&request, due, lane);
+                let taken: BTreeSet<_> = ids.iter().collect();
+                self.pending.extract_if(.., |(_, id)| taken.contains(id)).take(ids.len()).for_each(drop);
+                let claim = |&id: &usize| {
                     let row = &self.rows[id];
                     let mut event = event(&id.to_string(), row.event_type, 0);
                     event.aggregate.id = Some((id / self.aggregate_rows).to_string());
@@ -184,14 +191,18 @@ impl System {
                     event.created_at_micros = row.created.since_origin().as_micros().try_into().ok();
                     request.claim(event, row.attempts + 1, self.now.since(row.created))
                 };
-                let claims: Vec<_> = due.map(claim).collect();
+                let claims: Vec<_> = ids.iter().map(claim).collect();
                 self.updates += claims.len();
-                Input::Claimed(Claimed { more: claims.len() == limit, claims, ..Claimed::default() })
+                Input::Claimed(Claimed { claims, ..claimed })
             }
             Command::Publish(id, _, publish) => self.publish(id, &publish),
             Command::Settle(batch) => {
                 let answers = batch.settlements.iter().map(|settlement| self.settle(settlement)).collect();
                 Input::Settled(batch, answers)
+            }
+            Command::Renew(renewal) => {
+                let answers = renewal.rows().map(|_| true).collect();
+                Input::Renewed(renewal, answers)
             }
             Command::Sweep(_) => Input::Swept(Swept { returned: 0, dead: 0 }),
             Command::ShareTrouble(_) => match self.shared_failure.clone() {

@@ -302,7 +302,9 @@ fn repeated_failures_are_reported_once_and_no_line_contradicts_another() {
 
     let attempts =
         "relay-1 has no confirmation (6 times), so the message may have arrived: the provider answered 500";
-    assert_eq!(logged, [attempts, "waiting for the next attempt, due at the time shown"]);
+    let waiting = "waiting for the next attempt, due at the time shown";
+    let advice = "it runs when its backoff ends, or at once after `consign retry e-1`";
+    assert_eq!(logged, [attempts.into(), format!("{waiting}; {advice}")]);
     assert_eq!(gaps, 1);
-    assert_eq!(unlogged, ["waiting for the next attempt, due at the time shown: the provider answered 500"]);
+    assert_eq!(unlogged, [format!("{waiting}: the provider answered 500; {advice}")]);
 }

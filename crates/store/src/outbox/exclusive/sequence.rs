@@ -29,6 +29,7 @@ use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::flag::Flag;
 use crate::outbox::relay::claim::{DueRow, into_claims, mark, read_unclaimed, rows_that_fit};
+use crate::outbox::relay::lanes::bind_lanes;
 use crate::outbox::relay::leader_lease::hex;
 use crate::outbox::relay::leadership::Leadership;
 use crate::outbox::relay::rejected_rows::SkippedIds;
@@ -43,8 +44,8 @@ const NO_SEQUENCE: i64 = i64::MIN;
 pub(super) struct SequenceStatements {
     /// Finds the highest sequence of the NEW rows.
     horizon: Sql,
-    /// Indexed by whether the read has a horizon, and whether it leaves out event types.
-    read: [[Sql; 2]; 2],
+    /// Indexed by whether the read has a horizon, whether it leaves out event types, and whether it leaves out lanes.
+    read: [[[Sql; 2]; 2]; 2],
     /// Counts the listed rows that no other transaction has locked.
     unlocked: Sql,
     /// Reads the listed rows with payloads of any size.
@@ -57,10 +58,14 @@ impl SequenceStatements {
     pub(super) fn new(render: impl Fn(sql::File, &[(Flag, bool)]) -> Sql) -> Self {
         let read = |has_horizon| {
             [false, true].map(|excludes_types| {
-                render(
-                    sql::SEQUENCE_READ,
-                    &[(Flag::HORIZON, has_horizon), (Flag::EXCLUDING_TYPES, excludes_types)],
-                )
+                [false, true].map(|excludes_lanes| {
+                    let flags = [
+                        (Flag::HORIZON, has_horizon),
+                        (Flag::EXCLUDING_TYPES, excludes_types),
+                        (Flag::EXCEPT_LANES, excludes_lanes),
+                    ];
+                    render(sql::SEQUENCE_READ, &flags)
+                })
             })
         };
         Self {
@@ -199,9 +204,10 @@ impl SequenceFetch {
         // Each of these lists gets a value that matches no row, so that it is never empty.
         let excluded = [&read.excluded[..], &[NO_SEQUENCE]].concat();
         let tokens: Vec<String> = read.own_claims.iter().chain([&0]).map(|token| hex(*token)).collect();
+        let lanes = request.quotas.as_ref().map_or(&[][..], |quotas| &quotas.except);
         let text = &self.statements.read[usize::from(read.horizon.is_some())]
-            [usize::from(!read.excluded_types.is_empty())];
-        let select = query(text)
+            [usize::from(!read.excluded_types.is_empty())][usize::from(!lanes.is_empty())];
+        let select = bind_lanes(query(text), lanes)
             .cases("sequences", padded(&excluded))
             .cases("tokens", padded(&tokens))
             .cases("types", padded(&read.excluded_types).map(|name| name.clone().into_bytes()))

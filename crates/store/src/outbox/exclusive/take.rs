@@ -18,6 +18,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_core::lanes::QuotaCheck;
 use consign_core::leader::{FetchMode, Held, Taken};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
@@ -29,11 +30,13 @@ use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Bind, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::relay::bookmark::Bookmark;
-use crate::outbox::relay::claim::{DueRow, find, into_claims, mark, rows_that_fit};
+use crate::outbox::relay::claim::{DueRow, find, into_claims, is_within_quota, mark, rows_that_fit};
 use crate::outbox::relay::duplicate_ids;
+use crate::outbox::relay::lanes::LaneQuery;
 use crate::outbox::relay::leader_lease::hex;
 use crate::outbox::relay::leadership::Leadership;
 use crate::outbox::relay::rejected_rows::{NO_ROW, SkippedIds};
+use crate::sql::{LEADER_RESUME, LEADER_SELECT};
 use crate::statement::padded;
 
 const OTHER_RELAYS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -76,8 +79,10 @@ pub(super) async fn take<D: Backend>(
     let store = outbox.store();
     let prepared = &fetch.table.prepared;
 
-    // One SELECT is enough only if it returns whole rows, and if ids are unique.
-    let may_skip_locks = prepared.claims_whole && prepared.repeated_ids.is_none() && !checks_other_relays;
+    // One SELECT is enough only if it returns whole rows, if ids are unique, and if no lane is known to exceed its quota.
+    let has_backlog = fetch.request.quotas.as_ref().is_some_and(|quotas| quotas.has_backlog);
+    let may_skip_locks =
+        prepared.claims_whole && prepared.repeated_ids.is_none() && !checks_other_relays && !has_backlog;
     if may_skip_locks && leadership.now() >= schedule.locks_until {
         let purpose = if store.dialect().autocommits { Purpose::Autocommit } else { Purpose::Claim };
         let attempt = |skipped| {
@@ -159,12 +164,23 @@ impl DueTimeFetch {
         if self.checks_other_relays {
             self.check_other_relays(session).await?;
         }
-        let ids = self.free_ids(session, skipped).await?;
+        let mut check = self.request.quota_check();
+        let (ids, listed) = self.free_ids(session, skipped, &mut check).await?;
+        let left = check.into_left();
         // Postponed rows are no longer due, so the lock leaves them out.
         duplicate_ids::postpone(session, &self.table.prepared, ids.iter()).await?;
         let rows = self.lock(session, &ids).await?;
-        let mode = self.leadership.leader().fetch_mode(self.leadership.now());
-        self.hold(session, rows, ids.len(), mode).await
+        let mode = match self.leadership.leader().fetch_mode(self.leadership.now()) {
+            // A read by sequence would find these rows again.
+            FetchMode::Read if self.table.in_sequence.is_some() => FetchMode::Claim,
+            mode @ (FetchMode::Read | FetchMode::Claim | FetchMode::Inherit) => mode,
+        };
+        let (claimed, held) = self.hold(session, rows, ids.len(), mode).await?;
+        if !left.is_empty() || self.request.is_filtered() {
+            self.bookmark.clear();
+        }
+        let more = claimed.more || listed >= self.request.limit as usize;
+        Ok((Claimed { more, left, ..claimed }, held))
     }
 
     /// Takes the rows that fit the request, and claims those that need it. `listed` is the number of due rows that
@@ -226,24 +242,39 @@ impl DueTimeFetch {
         Ok(())
     }
 
-    /// Returns the ids of due rows that the leader does not hold yet, up to the request's limit.
+    /// Returns the ids of due rows that the leader does not hold yet, up to the request's limit and quotas. Also returns
+    /// their number without the quotas.
     async fn free_ids(
         &self,
         session: &mut Session<'_>,
         skipped: &SkippedIds,
-    ) -> Result<Vec<String>, UnitError> {
+        check: &mut QuotaCheck<'_>,
+    ) -> Result<(Vec<String>, usize), UnitError> {
         let Self { leadership, table, request, .. } = self;
         let prepared = &*self.table.prepared;
         let excluded = leadership.leader().sweep(leadership.now()) + skipped.len();
         let limit = request.limit.saturating_add(u32::try_from(excluded).unwrap_or(u32::MAX));
-        let select = |text: &_| query(text).set("limit", limit);
-        let found = find(session, prepared, table.select_ids.each_ref(), &self.bookmark, select).await?;
-        let ids = found.iter().filter_map(|row| prepared.ids.find(row, "event_id").transpose());
-        let mut ids = ids.collect::<Result<Vec<_>, _>>()?;
+        let found = if let Some(quotas) = &request.quotas {
+            let render = |file, flags: &[_]| prepared.render(file, flags.iter().copied());
+            let lanes = LaneQuery { quotas, files: [LEADER_SELECT, LEADER_RESUME], render: &render, limit };
+            table.select_lanes.find(session, prepared, &self.bookmark, lanes).await?
+        } else {
+            let select = |text: &_| query(text).set("limit", limit);
+            find(session, prepared, table.select_ids.each_ref(), &self.bookmark, select).await?
+        };
+
         let leader = leadership.leader();
-        ids.retain(|id| leader.is_free(id) && !skipped.contains(id));
-        ids.truncate(request.limit as usize);
-        Ok(ids)
+        let mut ids = Vec::new();
+        let mut listed = 0;
+        for row in &found {
+            let id =
+                prepared.ids.find(row, "event_id")?.filter(|id| leader.is_free(id) && !skipped.contains(id));
+            if let Some(id) = id.filter(|_| listed < request.limit as usize) {
+                listed += 1;
+                ids.extend(is_within_quota(check, request, row)?.then_some(id));
+            }
+        }
+        Ok((ids, listed))
     }
 
     /// Locks the rows that are still due and unlocked. Returns them in order, with their checksums.

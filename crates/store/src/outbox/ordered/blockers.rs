@@ -63,7 +63,7 @@ impl SampledRow {
         let is_ready: bool = row.get("is_ready")?;
         let error = text("last_error")?.filter(|error| !error.is_empty());
         let cause = match error.as_deref().map(FailureReason::parse) {
-            Some(reason) if reason.is_postponement() || reason.is_slow_handler() => None,
+            Some(reason) if reason.is_postponement() || reason.is_slow_handler() && !is_ready => None,
             Some(reason) if reason.is_requested_wait() && is_ready => None,
             Some(_) => Some(BlockerCause::Failing),
             None if row.get("has_attempts")? => Some(BlockerCause::Failing),

@@ -2,7 +2,7 @@
 //!
 //! The *head* of an aggregate is its earliest NEW row, and a *chain* is the head with the rows that directly
 //! follow it, without the scheduled ones. A claim takes only chains. This file runs the statements, and
-//! `order/plan.rs` chooses the rows.
+//! `core/src/chain_plan.rs` chooses the rows.
 //!
 //! To *defer* a row is to postpone it, because an earlier row of its aggregate blocks it.
 
@@ -10,21 +10,25 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_core::chain_plan::{
+    DEAD_DELAY, Limits, Planned, WOKEN_DELAY, Waiting, chains_wanted, plan, unbroken,
+};
 use consign_core::failure::FailureReason;
+use consign_core::lanes::Lane;
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
-use super::followers::SHORT_DELAY_MAX;
+use super::followers::{FollowerWatch, SHORT_DELAY_MAX};
 use super::partition::PartitionFence;
 use super::{ChainStatements, OrderedStatements};
 use crate::driver::database::{Database, Purpose};
-use crate::driver::session::{Row, Session, query};
+use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::order::plan::{Limits, Planned, Waiting, chains_wanted, plan, unbroken};
-use crate::outbox::order::{DEAD_DELAY, OrderSettings};
+use crate::flag::Flag;
+use crate::outbox::order::OrderSettings;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::claim::{RowHistory, SUSPECT_ATTEMPTS, decode_row, mark};
 use crate::outbox::relay::duplicate_ids::{self, POSTPONEMENT};
@@ -50,6 +54,9 @@ pub(super) struct OrderedClaim {
     /// A page normally has more rows than the claim takes, in case some are blocked. If this is set it has no more,
     /// because the database would read their large payloads in vain.
     pub(super) has_large_rows: bool,
+    pub(super) watch: Arc<FollowerWatch>,
+    /// Rows of the aggregates whose first follower may have to be woken.
+    pub(super) to_check: Vec<String>,
 }
 
 impl OrderedClaim {
@@ -90,23 +97,33 @@ impl OrderedClaim {
         };
 
         // Without locks, read a page of due rows and the chains of their aggregates, and choose the rows.
-        let mut limits = Limits::new(request.limit, request.bytes_max);
+        let quotas = request.quotas.as_deref();
+        let wakes_followers = quotas.is_some() && self.statements.wakes_at_end && self.leader_token.is_none();
+        let mut limits = Limits { quotas, wakes_followers, ..Limits::new(request.limit, request.bytes_max) };
+        self.wake_first_followers(session).await?;
         if self.has_large_rows {
             limits.page = limits.rows;
         }
-        let mut page = self.page(session, partitions.as_deref(), limits.page + skipped.len()).await?;
+        let mut page = self.page(session, partitions.as_deref(), limits, skipped.len()).await?;
         page.retain(|row| !skipped.contains(&row.head));
         page.truncate(limits.page);
         let full = page.len() >= limits.page;
         let mut chains = self.chains(session, &chains_wanted(&page, limits)).await?;
+        for row in chains.values_mut().flatten().filter(|row| row.was_postponed && wakes_followers) {
+            row.wait_micros = 0;
+        }
         let mut deferred = self.postpone_duplicate_ids(session, &mut page, &mut chains).await?;
-        let plan = plan(&page, &chains, limits);
+        let mut plan = plan(&page, &chains, limits);
 
         // Lock the chosen rows, cut each chain at its first row that is unavailable, and mark the rest
         // SENDING.
         let mut histories = HashMap::new();
         let mut rows = self.lock(session, &plan.rows, &mut histories).await?;
-        let mut taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !skipped.contains(id));
+        let mut check = request.quota_check();
+        let mut taken = unbroken(&plan.rows, |row| {
+            rows.contains_key(&row.id) && !skipped.contains(&row.id) && check.admits(row.lane.as_ref())
+        });
+        plan.left.append(&mut check.into_left());
         let lost = self.find_lost_aggregates(session, &taken, &histories).await?;
         taken.retain(|row| !lost.contains(&row.head));
         let ids: Vec<String> = taken.iter().map(|row| row.id.clone()).collect();
@@ -118,6 +135,7 @@ impl OrderedClaim {
         for (delay, ids) in &plan.deferred {
             deferred += self.defer(session, *delay, ids).await?;
         }
+        self.watch.add(plan.awaited_heads);
 
         // Build the claims, in the order of the plan.
         let rows = taken.into_iter().filter_map(|planned| {
@@ -131,7 +149,28 @@ impl OrderedClaim {
         };
         claimed.claims = claimed.claims.into_iter().map(with_history).collect();
         crash_point("claim.before_commit");
-        Ok(Claimed { deferred, ..claimed })
+        Ok(Claimed { deferred, left: plan.left, ..claimed })
+    }
+
+    /// Wakes the first row of each aggregate in `to_check`, if it was postponed and nothing precedes it any more.
+    async fn wake_first_followers(&self, session: &mut Session<'_>) -> Result<(), UnitError> {
+        let Some(followers) = self.statements.followers.as_ref().filter(|_| !self.to_check.is_empty()) else {
+            return Ok(());
+        };
+        let any = query(&followers.any).set("within", micros(2 * WOKEN_DELAY));
+        if any.fetch_optional(session).await?.is_none() {
+            return Ok(());
+        }
+
+        let wanted: Vec<_> = self.to_check.iter().map(|id| (id.clone(), 1)).collect();
+        let firsts = self.chains(session, &wanted).await?.into_values().flatten();
+        let is_free = |row: &Waiting| row.was_postponed && row.wait_micros > 0 && !row.held;
+        let ids: Vec<String> =
+            firsts.filter(is_free).map(|row| row.id).collect::<BTreeSet<_>>().into_iter().collect();
+        let locked = self.lock_ids(session, &ids).await?;
+        let wake = query(&followers.wakes[1]).list("ids", locked.iter().map(|id| self.prepared.ids.bind(id)));
+        wake.execute(session).await?;
+        Ok(())
     }
 
     /// Returns the heads of the aggregates that another claim has taken or is taking, although the rows `taken` are locked.
@@ -167,7 +206,8 @@ impl OrderedClaim {
             // A row without an aggregate has no chain.
             let first = chains.get(&row.head).and_then(|chain| chain.first());
             (row.id == row.head || locked.contains(&row.head))
-                && first.is_none_or(|first| first.id == row.id && first.is_ready())
+                && first
+                    .is_none_or(|first| first.id == row.id && (first.is_ready() || first.is_only_postponed()))
         };
         Ok(contested.into_iter().filter(|row| !is_kept(row)).map(|row| row.head.clone()).collect())
     }
@@ -203,22 +243,42 @@ impl OrderedClaim {
         Ok(behind.len())
     }
 
-    /// Reads up to `limit` due rows, oldest first. `partitions` is a comma-separated list, or `None` for all.
+    /// Reads a page of due rows and `extra` more. `partitions` is a comma-separated list, or `None` for all.
     async fn page(
         &self,
         session: &mut Session<'_>,
         partitions: Option<&str>,
-        limit: usize,
+        limits: Limits<'_>,
+        extra: usize,
     ) -> Result<Vec<Waiting>, UnitError> {
-        let text = if partitions.is_some() { &self.statements.page_shared } else { &self.statements.page };
-        let select =
-            query(text).set("partition_count", self.settings.partitions).set("partitions", partitions);
-        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-        let rows = select.set("limit", limit).fetch_all(session).await?;
-        Ok(rows
-            .iter()
-            .filter_map(|row| self.decode_waiting_row(row).transpose())
-            .collect::<Result<_, _>>()?)
+        let statements = &*self.statements;
+        let is_shared = partitions.is_some();
+        let bind = |select: Query| {
+            let select =
+                select.set("partition_count", self.settings.partitions).set("partitions", partitions);
+            select.set("limit", i64::try_from(limits.page + extra).unwrap_or(i64::MAX))
+        };
+        let rows = match limits.quotas.filter(|quotas| quotas.is_filtered()) {
+            Some(quotas) => {
+                let render = |flags: &[_]| {
+                    statements.render_page(&self.prepared, &[flags, &[(Flag::SHARED, is_shared)]].concat())
+                };
+                statements.filtered_pages[usize::from(is_shared)].fetch(session, quotas, render, bind).await?
+            }
+            None => {
+                bind(query(if is_shared { &statements.page_shared } else { &statements.page }))
+                    .fetch_all(session)
+                    .await?
+            }
+        };
+
+        let due = |row: Waiting| Waiting {
+            wait_micros: 0,
+            was_postponed: row.was_postponed && limits.wakes_followers,
+            ..row
+        };
+        let rows = rows.iter().filter_map(|row| self.decode_waiting_row(row).transpose());
+        Ok(rows.map(|row| row.map(due)).collect::<Result<_, _>>()?)
     }
 
     /// Reads the chains in `wanted`, each given as its head's id and a number of rows. Returns them by head.
@@ -319,7 +379,8 @@ impl OrderedClaim {
     }
 
     /// Reads a row of a page or chain; `None` if its id or its head's id is unusable. The columns are
-    /// `event_id`, `head`, `held`, `dead`, `wait_micros`, `payload_bytes`, `attempts`, `swept` and `last_error`.
+    /// `event_id`, `head`, `held`, `dead`, `wait_micros`, `payload_bytes`, `attempts`, `swept`, `last_error`, `lane`
+    /// and `marked`.
     fn decode_waiting_row(&self, row: &Row) -> Result<Option<Waiting>, sqlx::Error> {
         let ids = &self.prepared.ids;
         let (Some(id), Some(head)) = (ids.find(row, 0)?, ids.find(row, 1)?) else {
@@ -342,6 +403,8 @@ impl OrderedClaim {
             payload_bytes: row.get::<Option<i64>>(5)?.map_or(0, count),
             suspect: attempts >= SUSPECT_ATTEMPTS && is_swept,
             has_failed: has_failed && !is_swept,
+            lane: Lane::from_stored(row.get(9)?),
+            was_postponed: flag(10)? && self.statements.followers.is_some(),
         }))
     }
 }

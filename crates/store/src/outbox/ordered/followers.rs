@@ -9,12 +9,18 @@
 //! - Sweeps scan the events that are not due, one page per sweep. A marked event is woken if its head is due, or is
 //!   itself only a marked follower. Other rows are not written.
 //!
+//! A relay with HTTP destinations postpones their followers for an hour, whatever they wait for, and so writes each only
+//! once. When an event has ended, the relay's next claim wakes only the aggregate's next row, and a chain passes through
+//! the marked rows behind it. The scan then wakes only such a first row too, and is needed only after a crash or plain SQL.
+//!
 //! A claim postpones only due events, so waking a follower never cuts short its own schedule, a backoff or a pause.
 
 use std::collections::BTreeSet;
-use std::sync::{MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
@@ -28,6 +34,7 @@ use crate::table::introspection::TableShape;
 pub(super) const SHORT_DELAY_MAX: Duration = Duration::from_secs(32);
 /// The pause between two scans.
 const SCAN_INTERVAL: Duration = Duration::from_secs(15);
+const WATCH: Duration = Duration::from_millis(1_500);
 const PAGE_ROWS: u32 = 2_000;
 
 /// The statements for marked postponements.
@@ -35,9 +42,39 @@ const PAGE_ROWS: u32 = 2_000;
 pub(super) struct FollowerStatements {
     /// Postpones and marks followers. The claim runs it.
     pub(super) defer: Sql,
-    pub(super) first_page: Sql,
-    pub(super) next_page: Sql,
-    pub(super) wake: Sql,
+    pub(super) any: Sql,
+    /// The second statement of each pair is for a relay that wakes only the first follower.
+    pub(super) first_pages: [Sql; 2],
+    pub(super) next_pages: [Sql; 2],
+    pub(super) wakes: [Sql; 2],
+}
+
+/// The aggregates whose followers this relay has just postponed, each by one of its rows.
+///
+/// Another relay may end the head meanwhile. Its wake-up misses a postponement that is not committed yet, and it reports no
+/// event that is younger than a second. So this relay checks each aggregate in its next claim, and again after [`WATCH`].
+#[derive(Debug, Default)]
+pub(super) struct FollowerWatch {
+    checks: Mutex<Vec<(Instant, String)>>,
+    /// Whether any claim has used this way of waking.
+    is_used: AtomicBool,
+}
+
+impl FollowerWatch {
+    pub(super) fn add(&self, heads: BTreeSet<String>) {
+        let now = Instant::now();
+        let checks = heads.into_iter().flat_map(|head| [(now, head.clone()), (now + WATCH, head)]);
+        self.checks.lock().unwrap_or_else(PoisonError::into_inner).extend(checks);
+    }
+
+    /// Returns the rows whose aggregates are to be checked now, with the `finished` ones.
+    pub(super) fn take_due(&self, finished: &[EventId]) -> Vec<String> {
+        self.is_used.store(true, Ordering::Relaxed);
+        let now = Instant::now();
+        let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+        let due = checks.extract_if(.., |(at, _)| *at <= now).map(|(_, id)| id);
+        due.chain(finished.iter().map(|id| id.as_str().into())).collect::<BTreeSet<_>>().into_iter().collect()
+    }
 }
 
 /// The progress of the scan. A full page leads to `After`, and any other result to `Ended`. The next scan begins
@@ -78,12 +115,13 @@ impl<D: Backend> OrderedOutbox<D> {
         let statements = self.statements().await?;
         let Some(followers) = &statements.followers else { return Ok(()) };
 
+        let variant = usize::from(self.shared.watch.is_used.load(Ordering::Relaxed));
         let ids = &prepared.ids;
         let select = match &scan {
             FollowerScan::After { due_at, id } => {
-                query(&followers.next_page).set("due_at", due_at).set("id", ids.bind(id))
+                query(&followers.next_pages[variant]).set("due_at", due_at).set("id", ids.bind(id))
             }
-            FollowerScan::Due | FollowerScan::Ended(_) => query(&followers.first_page),
+            FollowerScan::Due | FollowerScan::Ended(_) => query(&followers.first_pages[variant]),
         };
         let select = select.set("limit", PAGE_ROWS);
         // PostgreSQL needs the plan settings of a sweep's transaction. SQLite must not lock its file.
@@ -113,7 +151,7 @@ impl<D: Backend> OrderedOutbox<D> {
 
         // This skips the rows that another transaction has locked, so it cannot deadlock with a claim.
         let lock = query(&statements.defer_lock).list("ids", to_wake.iter().map(|id| ids.bind(id)));
-        let wake = query(&followers.wake);
+        let wake = query(&followers.wakes[variant]);
         let waking = store.transact(Purpose::Settle, move |session| {
             async move {
                 let ids = &prepared.ids;

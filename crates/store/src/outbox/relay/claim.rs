@@ -15,7 +15,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use consign_core::chain_plan::cut;
 use consign_core::event::Event;
+use consign_core::lanes::{Lane, QuotaCheck};
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
@@ -29,9 +31,11 @@ use crate::outbox::OutboxState;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::bookmark::{Bookmark, ClaimPosition};
 use crate::outbox::relay::duplicate_ids;
+use crate::outbox::relay::lanes::LaneQuery;
 use crate::outbox::relay::rejected_rows::{RowUpdate, SkippedIds, check_count};
 use crate::outbox::relay::settle::inspect_own_rows;
-use crate::outbox::row::{StoredRow, cut};
+use crate::outbox::row::StoredRow;
+use crate::sql::{CLAIM_RESUME, CLAIM_SELECT};
 use crate::table::numbers::{count, micros};
 
 /// Number of earlier attempts from which a swept row is a suspected poison message.
@@ -70,27 +74,41 @@ async fn claim_in(
 ) -> Result<Claimed, UnitError> {
     let OutboxState { bookmark, record_lookups, .. } = outbox;
     let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
-    let texts = [&prepared.claim_select, &prepared.claim_resume];
-    let found = find(session, prepared, texts, bookmark, |text| query(text).set("limit", limit)).await?;
-    let mut due: Vec<DueRow> = found
-        .into_iter()
-        .filter_map(|row| DueRow::read(&row, prepared).transpose())
-        .collect::<Result<_, _>>()?;
-    due.retain(|row| !skipped.contains(&row.id));
-    due.truncate(request.limit as usize);
+    let found = if let Some(quotas) = &request.quotas {
+        let render = |file, flags: &[_]| prepared.render(file, flags.iter().copied());
+        let lanes = LaneQuery { quotas, files: [CLAIM_SELECT, CLAIM_RESUME], render: &render, limit };
+        prepared.claim_lanes.find(session, prepared, bookmark, lanes).await?
+    } else {
+        let texts = [&prepared.claim_select, &prepared.claim_resume];
+        find(session, prepared, texts, bookmark, |text| query(text).set("limit", limit)).await?
+    };
+
+    let mut due = Vec::with_capacity(found.len());
+    let mut listed = 0;
+    let mut check = request.quota_check();
+    for row in found {
+        let Some(candidate) = DueRow::read(&row, prepared)? else { continue };
+        if !skipped.contains(&candidate.id) && listed < request.limit {
+            listed += 1;
+            due.extend(is_within_quota(&mut check, request, &row)?.then_some(candidate));
+        }
+    }
+    let left = check.into_left();
 
     let found = due.len();
-    let is_last_page = u64::from(request.limit) > due.len() as u64;
+    let is_last_page = listed < request.limit;
     let repeated = duplicate_ids::postpone(session, prepared, due.iter().map(|row| &row.id)).await?;
     due.retain(|row| !repeated.contains(&row.id));
 
     let taken = rows_that_fit(&due, prepared, request);
     let deferred = found - due.len();
-    let more = taken < due.len() || (found > 0 && !is_last_page);
+    let more = taken < due.len() || (listed > 0 && !is_last_page);
     due.truncate(taken);
-    bookmark.record_last_row(due.last().and_then(DueRow::place), is_last_page);
+    if left.is_empty() && !request.is_filtered() {
+        bookmark.record_last_row(due.last().and_then(DueRow::place), is_last_page);
+    }
     if due.is_empty() {
-        return Ok(Claimed { more, deferred, ..Claimed::default() });
+        return Ok(Claimed { more, deferred, left, ..Claimed::default() });
     }
 
     failpoint::pass("claim.after_select");
@@ -101,7 +119,16 @@ async fn claim_in(
     if let Some(lookup) = lookup {
         record_lookups.keep_early(lookup, &claimed.claims);
     }
-    Ok(Claimed { more, deferred, ..claimed })
+    Ok(Claimed { more, deferred, left, ..claimed })
+}
+
+/// Counts a selected row against the request's quotas. Only the query of a request with quotas returns its lane.
+pub(in crate::outbox) fn is_within_quota(
+    check: &mut QuotaCheck<'_>,
+    request: &ClaimRequest,
+    row: &Row,
+) -> Result<bool, sqlx::Error> {
+    Ok(request.quotas.is_none() || check.admits(Lane::from_stored(row.get("lane")?).as_ref()))
 }
 
 /// Returns how many of the due rows one claim can take: they must fit the request's byte limit, and a suspect is

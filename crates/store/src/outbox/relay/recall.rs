@@ -1,15 +1,12 @@
 //! Makes events due now that a relay has postponed for a route or an HTTP destination. This is called a *recall*.
 //!
-//! | [`RecallKind`] | The events were postponed because | The recall makes due |
-//! |---|---|---|
-//! | `Surplus` | the destination was too slow for them | up to a given number |
-//! | `Recovery` | the route or destination was down | all of them, oldest first |
-//!
-//! A recall finds its events by their `last_error`. After an outage, that text ends with a suffix, the *mark*. To
+//! A recall finds its events by their `last_error`. That text ends with a suffix, the *mark*. To
 //! *wake* an event is to make it due now.
 
+use std::time::Duration;
+
 use consign_core::ports::StoreError;
-use consign_core::relay::failures::recall::{EventTypes, POSTPONEMENT_MAX, RecallKind};
+use consign_core::relay::failures::recall::{POSTPONEMENT_MAX, RecallKind};
 use consign_core::relay::{BEHIND, Order};
 use futures_util::FutureExt;
 
@@ -19,12 +16,14 @@ use crate::driver::session::{Query, Row, query};
 use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::sql::{EVENT_RETRY, File, SURPLUS_SELECT, WAITING_PAGE, WAITING_WAKE};
+use crate::sql::{EARLY_SELECT, EVENT_RETRY, File, WAITING_PAGE, WAITING_WAKE};
 use crate::statement::{lists, padded};
 use crate::table::numbers::micros;
 
 /// A `last_error` of this length has room for the longest mark, and for the start of the reason before it.
 const ERROR_LENGTH_MIN: u64 = 128;
+/// The longest default backoff of an HTTP call, with room for its jitter. A later retry does not start early.
+const EARLY_MAX: Duration = Duration::from_mins(61);
 const PAGE_ROWS: u32 = 5_000;
 /// Bounds the memory of one recall. The relay repeats a recall that has found rows.
 const WOKEN_MAX: usize = 100_000;
@@ -40,7 +39,6 @@ pub struct Recaller {
 #[derive(Clone, Copy)]
 struct WaitingFilter<'a> {
     mark: &'a str,
-    types: &'a EventTypes,
     /// Also selects the events behind an earlier one of their aggregate. A claim postpones them again if it must.
     with_followers: bool,
 }
@@ -57,12 +55,7 @@ impl Recaller {
         Self { outbox: outbox.without_backend_type(), order }
     }
 
-    /// Returns whether the table is known to have the column by which a recall finds its events.
-    pub fn can_recall(&self) -> bool {
-        self.error_length() > 0
-    }
-
-    /// Returns whether that column can also hold the mark of a waiting event.
+    /// Returns whether the table is known to have a `last_error` that can hold the mark of a waiting event.
     pub fn can_wake(&self) -> bool {
         self.error_length() >= ERROR_LENGTH_MIN
     }
@@ -73,21 +66,30 @@ impl Recaller {
         prepared.shape.column("last_error").map_or(0, |column| column.length.unwrap_or(u64::MAX))
     }
 
-    /// Makes postponed events due, and returns their number. `reason` is their whole `last_error` for `Surplus`,
-    /// and only the mark for `Recovery`.
-    pub async fn recall(&self, reason: &str, kind: &RecallKind) -> Result<u32, StoreError> {
-        let waiting = |types| WaitingFilter { mark: reason, types, with_followers: false };
+    /// Makes events with this `mark` due, and returns their number.
+    pub async fn recall(&self, mark: &str, kind: &RecallKind) -> Result<u32, StoreError> {
+        let waiting = WaitingFilter { mark, with_followers: false };
         let rows = match kind {
-            RecallKind::Surplus(limit) => self.recall_surplus(reason, *limit).await,
-            RecallKind::Recovery(types) => self.wake_all(waiting(types)).await,
+            RecallKind::Early { rows_max, except } => self.start_early(waiting, *rows_max, except).await,
+            RecallKind::Recovery => self.wake_all(waiting).await,
         };
         self.outbox.reset_if_stale(rows).map(|rows| rows.try_into().unwrap_or(u32::MAX))
     }
 
-    async fn recall_surplus(&self, reason: &str, limit: u32) -> Result<u64, StoreError> {
+    /// Wakes the events that would be due next, unless they have one of the types in `except`.
+    async fn start_early(
+        &self,
+        waiting: WaitingFilter<'_>,
+        limit: u32,
+        except: &[String],
+    ) -> Result<u64, StoreError> {
         let prepared = self.outbox.prepared().await?;
-        let [select, update] = [SURPLUS_SELECT, EVENT_RETRY].map(|file| self.query(&prepared, file, &[]));
-        let select = select.set("error", prepared.last_error(reason)).set("within", micros(POSTPONEMENT_MAX));
+        // The list must not be empty, and no UTF-8 text equals this byte.
+        let except: Vec<_> =
+            except.iter().map(|name| name.clone().into_bytes()).chain([vec![0xFF]]).collect();
+        let select = self.waiting_query(&prepared, EARLY_SELECT, waiting, &[]);
+        let select = select.cases("types", padded(&except).cloned()).set("within", micros(EARLY_MAX));
+        let update = self.query(&prepared, EVENT_RETRY, &[]);
         let recalling = self.outbox.store().transact(Purpose::Settle, move |session| {
             async move {
                 let rows = select.set("limit", limit).fetch_all(session).await?;
@@ -136,19 +138,10 @@ impl Recaller {
         limit: u32,
     ) -> Result<Vec<WaitingRow>, StoreError> {
         let prepared = self.outbox.prepared().await?;
-        let (EventTypes::Only(listed) | EventTypes::Except(listed)) = waiting.types;
-        // The list must not be empty, and no UTF-8 text equals this byte.
-        let listed: Vec<_> =
-            listed.iter().map(|name| name.clone().into_bytes()).chain([vec![0xFF]]).collect();
-
-        let flags = [
-            // Continues after the previous page. This flag is unrelated to the reason `BEHIND`.
-            (Flag::BEHIND, after.is_some()),
-            (Flag::EXCLUDING_TYPES, matches!(waiting.types, EventTypes::Except(_))),
-        ];
+        // Continues after the previous page. This flag is unrelated to the reason `BEHIND`.
+        let flags = [(Flag::BEHIND, after.is_some())];
         let mut select = self
             .waiting_query(&prepared, WAITING_PAGE, waiting, &flags)
-            .cases("types", padded(&listed).cloned())
             // An ordered claim rounds the delay of a follower up.
             .set("within", micros(2 * POSTPONEMENT_MAX))
             .set("limit", limit);

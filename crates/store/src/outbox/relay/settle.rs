@@ -271,7 +271,7 @@ fn build_update(prepared: &Prepared, token: &str, change: &Change, ids: &[&str])
 pub(in crate::outbox) struct LockedRow {
     /// The standard status, or the raw value if it is unknown.
     pub(in crate::outbox) status: String,
-    token: Option<Vec<u8>>,
+    pub(super) token: Option<Vec<u8>>,
     /// The column `last_outcome`, if the table has it.
     outcome: Option<Vec<u8>>,
 }

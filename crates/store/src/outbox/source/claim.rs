@@ -9,7 +9,8 @@
 
 use std::ops::ControlFlow;
 
-use consign_core::lease::ClaimRequest;
+use consign_core::event::EventId;
+use consign_core::lease::{ClaimRequest, LeaseToken, Renewal};
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::source::{Answer, Review, Step};
 use consign_failpoint as failpoint;
@@ -45,6 +46,24 @@ impl<D: Backend> SourceOutbox<D> {
             }
             SourceClaimEnd::NotLeader => Ok(Claimed::default()),
         }
+    }
+
+    /// Extends the time for which the leader holds rows of the source table, and the leases of the retry table's rows.
+    pub async fn renew(&self, renewal: &Renewal) -> Result<Vec<bool>, StoreError> {
+        let until = self.now().plus(renewal.length);
+        let lease_token = self.leadership.token();
+        let is_held = |(id, token): (&EventId, &LeaseToken)| {
+            self.shared.leader().extend(lease_token, id.as_str(), token.bits(), until)
+        };
+        let is_renewed: Vec<bool> = renewal.rows().map(is_held).collect();
+        let retries: Vec<_> = renewal
+            .rows()
+            .zip(&is_renewed)
+            .filter(|(_, is_renewed)| !**is_renewed)
+            .map(|(row, _)| row)
+            .collect();
+        let mut answers = self.retries.renew_rows(&retries, renewal.length).await?.into_iter();
+        Ok(is_renewed.into_iter().map(|is_renewed| is_renewed || answers.next() == Some(true)).collect())
     }
 
     /// Becomes the leader if the lease is free, and then runs steps until one ends the claim.

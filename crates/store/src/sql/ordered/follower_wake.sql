@@ -2,9 +2,10 @@
 -- Locks: the rows, which ordered_defer_lock.sql has already locked.
 -- Index: the key on event_id.
 -- Guards: `status` and the mark of ordered_defer.sql, so that an event keeps any due time that it has been given since.
+-- Why: with `lanes`, the mark stays, and tells the claim that further followers may be postponed.
 UPDATE "outbox_event"
-SET "available_at" = @least("available_at", @now),
-    "locked_until" = NULL
+-- ? !lanes: SET "available_at" = @least("available_at", @now), "locked_until" = NULL
+-- ? lanes: SET "available_at" = @now, "locked_until" = @now
     @keep(created_at)
     @keep(sent_at)
 WHERE "event_id" IN (:ids)

@@ -79,7 +79,9 @@ EXISTS (SELECT 1 FROM "outbox_event" AS any_dead WHERE any_dead."status" = 'DEAD
 @micros_between(@now, {row}."available_at") AS wait_micros,
     @payload_size({row}."payload") AS payload_bytes,
     @attempt_history({row}),
-    @last_error_of({row}) AS last_error
+    @last_error_of({row}) AS last_error,
+    @lane_of({row}) AS lane,
+    @is_wakeable({row}) AS marked
 -- @define last_error_of(row)
 -- ? last_error: @left(@text({row}."last_error"), 1024)
 -- ? !last_error: NULL
@@ -107,7 +109,8 @@ CONCAT_WS('/',
 
 -- @define due_page
 SELECT @index_hint(waiting, "idx_pending")
-    "event_id", "aggregate_id", "attempts", "available_at", "created_at" @carried_size
+    "event_id", "aggregate_id", "attempts", "available_at", "created_at" @carried_size,
+    @lane_of(waiting) AS lane, @is_wakeable(waiting) AS marked
 -- ? aggregate_type: , "aggregate_type"
 -- ? sequence: , "sequence"
 -- ? last_outcome: , "last_outcome"
@@ -117,7 +120,8 @@ WHERE "status" = 'NEW'
     AND "available_at" <= @now
     AND @usable_id("event_id")
     @own_partitions(waiting)
-ORDER BY "available_at", "event_id"
+    @in_lanes(@lane_of(waiting), waiting."available_at")
+ORDER BY @by_due_time(waiting)
 LIMIT :limit
 
 -- What precedes a branch of a UNION that has its own ORDER BY and LIMIT.
@@ -140,9 +144,11 @@ SELECT waiting."event_id" AS event_id,
     @micros_between(@now, waiting."available_at") AS wait_micros,
     @looked_up_size(waiting) AS payload_bytes,
     @attempt_history(waiting),
-    NULL AS last_error
+    NULL AS last_error,
+    waiting.lane AS lane,
+    FALSE AS marked
 FROM (
-    SELECT "event_id", "status", "attempts", "available_at", "aggregate_id"
+    SELECT "event_id", "status", "attempts", "available_at", "aggregate_id", @lane_of(unfinished) AS lane
 -- ? aggregate_type: , "aggregate_type"
 -- ? last_outcome: , "last_outcome"
 -- ? !last_outcome: , "locked_until"

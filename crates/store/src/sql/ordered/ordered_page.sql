@@ -6,9 +6,11 @@ SELECT due."event_id" AS event_id,
     COALESCE((@head_of(due)), due."event_id") AS head,
     @has_sending_row(due) AS held,
     @is_behind_dead(due) AS dead,
-    0 AS wait_micros,
+    @micros_between(@now, due."available_at") AS wait_micros,
     @size_of(due) AS payload_bytes,
     @attempt_history(due),
-    NULL AS last_error
+    NULL AS last_error,
+    due.lane AS lane,
+    due.marked AS marked
 FROM (@due_page) AS due
-ORDER BY due."available_at", due."event_id";
+ORDER BY @by_due_time(due);

@@ -5,5 +5,6 @@
 @scanned_rows
     AND waiting."available_at" <= @now
     @own_partitions(waiting)
-ORDER BY waiting."available_at", waiting."event_id"
+    @in_lanes(waiting.lane, waiting."available_at")
+ORDER BY @by_due_time(waiting)
 LIMIT :limit;

@@ -6,6 +6,30 @@
 due."status" = 'NEW'
     AND due."available_at" <= @now
     AND @usable_id(due."event_id")
+    @in_lanes(@lane_of(due), due."available_at")
+
+-- A row's lane, as `Lane` in core/src/lanes.rs spells it.
+
+-- @define lane_of(row)
+@exact_bytes(@concat(@concat(@lane_kind({row}), @lane_prefix({row})), COALESCE(@text({row}."event_type"), '')))
+-- @define lane_kind(row)
+CASE WHEN {row}."attempts" > 0 THEN 'r' ELSE 'f' END
+-- @define lane_prefix(row)
+-- ? destination: @concat(COALESCE(@text({row}."destination"), ''), '/')
+-- ? !destination: '/'
+
+-- Limits a query to the lanes that a claim wants, and lets it start at a hint (outbox/relay/lanes.rs). COALESCE keeps the
+-- list away from the planner.
+
+-- @define in_lanes(lane, due_at)
+-- ? except_lanes: AND NOT COALESCE({lane} IN (:lanes), FALSE)
+-- ? newest: AND COALESCE({lane} IN (:lanes), FALSE)
+-- ? hinted: AND {due_at} >= @before(@now, :due_for)
+-- @define by_due_time(row)
+-- ? !newest: {row}."available_at", {row}."event_id"
+-- ? newest: {row}."available_at" DESC, {row}."event_id" DESC
+-- @define lane_columns
+-- ? lanes: @lane_of(due) AS lane, @micros_between(@now, due."available_at") AS wait_micros,
 
 -- The same rows from the bookmark (:place, :event_id) on, but from ten seconds ago at the latest, to catch late commits. Only
 -- the database interprets the bookmark's timestamp, which @place returns.

@@ -4,7 +4,7 @@
 -- Guards: SKIP LOCKED, so that relays and operators never wait for each other.
 -- Why: a claim also reads the index entries of locked rows, and those that are kept for an old snapshot. Behind 100,000 of
 --   them, a claim took MySQL 24 ms and 60 ms instead of 1.5 ms (handler counters do not show this).
-SELECT @index_hint(due, "idx_pending") @claim_columns
+SELECT @index_hint(due, "idx_pending") @lane_columns @claim_columns
 FROM "outbox_event" AS due @ignore_order_index
 WHERE @is_due_from_bookmark @then_plan_anew
 ORDER BY due."status", due."available_at", due."event_id"

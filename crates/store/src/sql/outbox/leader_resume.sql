@@ -2,7 +2,7 @@
 -- Needs: consign_partition
 -- Locks: none.
 -- Index: only the pending index.
-SELECT @index_hint(due, "idx_pending") due."event_id" AS event_id
+SELECT @index_hint(due, "idx_pending") @lane_columns due."event_id" AS event_id
 FROM "outbox_event" AS due
 WHERE @is_due_from_bookmark
 ORDER BY due."status", due."available_at", due."event_id"

@@ -2,8 +2,8 @@
 -- Needs: consign_partition
 -- Locks: none.
 -- Index: only the pending index, as in claim_select.sql.
-SELECT @index_hint(due, "idx_pending") due."event_id" AS event_id
+SELECT @index_hint(due, "idx_pending") @lane_columns due."event_id" AS event_id
 FROM "outbox_event" AS due
 WHERE @is_due
-ORDER BY due."available_at", due."event_id"
+ORDER BY @by_due_time(due)
 LIMIT :limit;

@@ -1,7 +1,6 @@
--- Purpose: reads a page of the events that wait for the recovery of a route or an HTTP destination, for waiting_wake.sql.
+-- Purpose: reads a page of the events that wait for the recovery of a route or a handler, for waiting_wake.sql.
 -- Locks: none.
 -- Index: `idx_pending`, from the end of the previous page, over the rows that are due :within the longest postponement.
--- Why: the list holds either the wanted event types or all others.
 SELECT @index_hint(listed, "idx_pending") listed."event_id" AS event_id,
     @cursor(listed."available_at") AS due_at,
 -- ? sequence: @integer("sequence") AS place
@@ -12,8 +11,5 @@ WHERE "status" = 'NEW'
     AND listed."available_at" <= @after(@now, :within)
 -- ? behind: AND @seek(>, @timestamp(:due_at), :id)
     AND @awaits_recovery
-    AND
--- ? excluding_types: NOT
-        COALESCE(@exact_bytes("event_type") IN (:types), FALSE)
 ORDER BY listed."available_at", listed."event_id"
 LIMIT :limit;

@@ -1,4 +1,4 @@
--- Purpose: makes events due that waited for the recovery of a route or an HTTP destination.
+-- Purpose: makes events due that waited for the recovery of a route or a handler.
 -- Locks: rows by id, then their `idx_pending` entries.
 -- Index: the key on `event_id`.
 -- Guards: the status and the mark, so that an event keeps a backoff or a `Retry-After` that it has been given since.

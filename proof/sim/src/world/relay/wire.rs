@@ -225,7 +225,7 @@ impl World {
         let (result, word) = match outcome {
             Outcome::Confirmed(_) => (PublishResult::Confirmed, "gets a confirm"),
             Outcome::Unroutable { .. } => (PublishResult::Unroutable, "gets a return"),
-            Outcome::Declined { .. } | Outcome::Doubtful { .. } => {
+            Outcome::Declined { .. } | Outcome::Doubtful { .. } | Outcome::Failed(_) => {
                 unreachable!("only HTTP providers return these outcomes")
             }
             Outcome::Rejected { .. } => (PublishResult::Rejected, "gets a rejection"),

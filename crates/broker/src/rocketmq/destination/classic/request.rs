@@ -76,7 +76,8 @@ pub(super) fn refusal_behind(outcome: &Outcome) -> Option<Outcome> {
         Outcome::Confirmed(_)
         | Outcome::Rejected { .. }
         | Outcome::Declined { .. }
-        | Outcome::Doubtful { .. } => None,
+        | Outcome::Doubtful { .. }
+        | Outcome::Failed(_) => None,
     }
 }
 

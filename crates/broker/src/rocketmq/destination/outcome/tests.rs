@@ -18,7 +18,7 @@ fn class(outcome: &Outcome) -> Class {
         Outcome::Rejected { .. } => Class::Rejected,
         Outcome::Refused { .. } | Outcome::PartRefused { .. } => Class::Refused,
         Outcome::Unknown(_) => Class::Unknown,
-        Outcome::Declined { .. } | Outcome::Doubtful { .. } => {
+        Outcome::Declined { .. } | Outcome::Doubtful { .. } | Outcome::Failed(_) => {
             unreachable!("only HTTP providers have these outcomes")
         }
     }

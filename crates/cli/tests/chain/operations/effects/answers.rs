@@ -117,10 +117,10 @@ async fn an_outage_is_reported_and_only_declined_calls_go_dead() {
     let client = Client::of(&relay).await;
     let waiting = "last_error LIKE '%the provider answered 500, body: no database (waits for a successful call to hook)'";
 
-    deployment.until(WAIT_LIMIT, &count(waiting), 20).await;
+    deployment.until_at_least(WAIT_LIMIT, &count(waiting), 5).await;
     client.until("/metrics", "consign_destination_accepting{destination=\"hook\"} 0").await;
     down.store(false, Ordering::SeqCst);
-    deployment.until(WAIT_LIMIT, &count("status = 'SENT' AND attempts = 1"), 20).await;
+    deployment.until_sent(WAIT_LIMIT, 20).await;
     client.until("/metrics", "consign_destination_accepting{destination=\"hook\"} 1").await;
 
     for (prefix, say) in

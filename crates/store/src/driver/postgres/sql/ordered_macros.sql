@@ -26,7 +26,9 @@
 -- ? sequence: , entry."sequence"
 -- ? !sequence: , entry."created_at"
 -- ? last_outcome: , entry."last_outcome"
--- ? !last_outcome: , entry."locked_until"
+        , entry."locked_until", entry."event_type"
+-- ? destination: , entry."destination"
+-- ? delay: , entry.consign_delay
 -- ? last_error: , entry."last_error"
     FROM "outbox_event" AS entry
     WHERE (entry."aggregate_id", entry."status") >= ({of}."aggregate_id", {status})

@@ -9,11 +9,13 @@ SELECT due."event_id" AS event_id,
     COALESCE((array_agg((@head_of(due))) FILTER (WHERE due.looks_up) OVER (@by_aggregate))[1], due."event_id") AS head,
     bool_or(@has_sending_row(due)) FILTER (WHERE due.looks_up) OVER (@by_aggregate) AS held,
     CASE WHEN due.looks_up THEN @is_behind_dead(due) END AS dead,
-    0 AS wait_micros,
+    @micros_between(@now, due."available_at") AS wait_micros,
     @size_of(due) AS payload_bytes,
     @attempt_history(due),
-    NULL AS last_error
+    NULL AS last_error,
+    due.lane AS lane,
+    due.marked AS marked
 FROM (
     SELECT *, "aggregate_id" IS NOT NULL AND ROW_NUMBER() OVER (@by_aggregate) = 1 AS looks_up FROM (@due_page) AS page
 ) AS due
-ORDER BY due."available_at", due."event_id";
+ORDER BY @by_due_time(due);

@@ -410,8 +410,8 @@ public final class Inbox {
             boolean isDecided = error instanceof RejectException || error instanceof RetryLaterException;
             try {
                 found = hasStarted ? markers.find(marker) : Found.NONE;
-                // consign counts the attempts of a pushed message.
-                if (found == Found.NONE && !isDecided && !pushed) {
+                // consign counts the attempts of a pushed message, unless the answer says that the database is failing.
+                if (found == Found.NONE && !isDecided && !(pushed && hasStarted)) {
                     markers.probe(consumer());
                 }
             } catch (Exception probeError) {

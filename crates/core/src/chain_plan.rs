@@ -1,4 +1,5 @@
-//! Chooses which due rows an ordered claim takes, and which it postpones. This module does no I/O.
+//! Chooses which due rows an ordered claim takes, and which it postpones. The store runs the statements
+//! (`store/src/outbox/ordered/claim.rs`).
 //!
 //! The *head* of an aggregate is its earliest NEW row. A *chain* is the head and the rows that directly
 //! follow it, without the scheduled ones. A claim may take only chains, and none of an aggregate that has a SENDING
@@ -11,17 +12,22 @@
 //!    page and hide the rows of other aggregates.
 //! 4. The claim locks the chosen rows, and [`unbroken`] drops those that follow a row that it could not lock.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
-use crate::outbox::order::DEAD_DELAY;
-use crate::outbox::row::cut;
+use crate::lanes::{Lane, QuotaCheck, Quotas};
 
+/// Interval at which rows blocked by a DEAD event are checked again.
+pub const DEAD_DELAY: Duration = Duration::from_secs(30);
 /// Postponement for rows behind a SENDING row. It is short, because they wait only for the broker's confirm.
 const BEHIND_SENDING_DELAY: Duration = Duration::from_millis(100);
 /// The same for rows whose head is not even in the page, so that their turn is far off. With a shorter delay,
 /// claims would constantly reschedule the rows of one long aggregate.
 const FAR_BEHIND_SENDING_DELAY: Duration = Duration::from_secs(1);
+/// Postponement for a follower that its predecessor's end wakes (`store/src/outbox/ordered/followers.rs`).
+pub const WOKEN_DELAY: Duration = Duration::from_hours(1);
+/// The rows by which a plan may exceed a quota, in case some of them are locked.
+const QUOTA_SLACK: usize = 8;
 
 /// A NEW row, as read by an ordered claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,24 +50,41 @@ pub struct Waiting {
     pub suspect: bool,
     /// Whether the row's last attempt has failed.
     pub has_failed: bool,
+    /// `None` if the row is malformed.
+    pub lane: Option<Lane>,
+    /// Whether the row has been postponed until its predecessor's end, so that later rows may be too.
+    pub was_postponed: bool,
 }
 
 /// The limits of one claim.
 #[derive(Clone, Copy, Debug)]
-pub struct Limits {
+pub struct Limits<'q> {
     /// Maximum number of rows to claim.
     pub rows: usize,
     /// Maximum total payload size. A claim always takes at least one row.
     pub bytes: usize,
     /// Number of rows to read. A shorter page means that no more rows are due.
     pub page: usize,
+    /// The limits on the rows of HTTP destinations.
+    pub quotas: Option<&'q Quotas>,
+    /// Whether the end of an event wakes its follower, if that belongs to an HTTP destination.
+    pub wakes_followers: bool,
 }
 
-impl Limits {
+impl Limits<'_> {
     /// Returns the limits for a claim. The page is larger than `rows`, because some rows will be blocked.
     pub fn new(rows: u32, bytes: usize) -> Self {
         let rows = rows as usize;
-        Self { rows, bytes, page: rows + rows / 8 + 8 }
+        Self { rows, bytes, page: rows + rows / 8 + 8, quotas: None, wakes_followers: false }
+    }
+
+    fn has_quota(&self, row: &Waiting) -> bool {
+        self.quotas.zip(row.lane.as_ref()).is_some_and(|(quotas, lane)| quotas.limits(lane))
+    }
+
+    /// Returns the most rows of a chain that begins with this one.
+    fn chain_rows(&self, first: &Waiting) -> usize {
+        self.quotas.filter(|_| self.has_quota(first)).map_or(usize::MAX, |quotas| quotas.chain_rows)
     }
 }
 
@@ -76,6 +99,10 @@ pub struct Plan {
     pub deferred: BTreeMap<i64, Vec<String>>,
     /// Whether more rows may be due, so that another claim should follow immediately.
     pub more: bool,
+    /// The lanes of the rows that exceed their quotas.
+    pub left: BTreeSet<Lane>,
+    /// The heads of the aggregates whose followers are postponed by [`WOKEN_DELAY`].
+    pub awaited_heads: BTreeSet<String>,
 }
 
 /// A row to claim.
@@ -85,7 +112,10 @@ pub struct Planned {
     pub id: String,
     /// The event id of its aggregate's head.
     pub head: String,
+    /// The size of the payload.
     pub payload_bytes: u64,
+    /// `None` if the row is malformed.
+    pub lane: Option<Lane>,
 }
 
 /// The rows of the page that belong to one aggregate, in page order.
@@ -96,23 +126,27 @@ struct AggregateRows<'a> {
 
 /// Returns the heads whose chains must be read before planning, each with the number of rows to read. A chain
 /// is needed if its aggregate has several rows in the page, or if its head is not in the page.
-pub fn chains_wanted(page: &[Waiting], limits: Limits) -> Vec<(String, u32)> {
-    let groups = group_by_aggregate(page)
-        .into_iter()
-        .filter(|group| !group.is_only_head() && !group.has_sending_row());
-    groups
-        .map(|group| {
-            // Read one extra row, because the head may not be in the page.
-            let length = (group.due.len() + 1).min(limits.rows);
-            (group.head.to_owned(), u32::try_from(length).unwrap_or(u32::MAX))
-        })
-        .collect()
+pub fn chains_wanted(page: &[Waiting], limits: Limits<'_>) -> Vec<(String, u32)> {
+    let mut groups = group_by_aggregate(page);
+    groups.retain(|group| !group.has_sending_row());
+    let share = limits.rows / groups.len().max(1);
+
+    let wanted = |group: &AggregateRows<'_>| {
+        // Read one extra row, because the head may not be in the page. Nor are the followers of a woken head.
+        let first = group.due[0];
+        let hidden = if first.was_postponed { share.min(limits.chain_rows(first)) } else { 0 };
+        let length = (group.due.len().max(hidden) + 1).min(limits.rows);
+        (!group.is_only_head() || hidden > 1)
+            .then(|| (group.head.to_owned(), u32::try_from(length).unwrap_or(u32::MAX)))
+    };
+    groups.iter().filter_map(wanted).collect()
 }
 
 /// Plans a claim. `page` holds the due rows, longest waiting first. `chains` holds the earliest NEW rows, due
 /// or not, of each aggregate that [`chains_wanted`] returned.
-pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: Limits) -> Plan {
-    let mut postponements = Postponements::default();
+pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: Limits<'_>) -> Plan {
+    let mut postponements = Postponements { limits, rows: BTreeMap::new(), awaited_heads: BTreeSet::new() };
+    let mut check = QuotaCheck::new(limits.quotas).with_slack(QUOTA_SLACK);
     // For each aggregate, find the chain that can be claimed, and set the blocked rows aside.
     let mut claimable: Vec<Vec<&Waiting>> = Vec::new();
     let mut behind_sending = Vec::new();
@@ -122,10 +156,10 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
             continue;
         }
 
-        let earliest: Vec<&Waiting> = if group.is_only_head() {
-            group.due.clone()
-        } else {
-            chains.get(group.head).into_iter().flatten().collect()
+        let earliest: Vec<&Waiting> = match chains.get(group.head) {
+            Some(chain) => chain.iter().collect(),
+            None if group.is_only_head() => group.due.clone(),
+            None => Vec::new(),
         };
 
         // The chain ends at the first row that is blocked or not due. The rows behind that one must wait.
@@ -135,19 +169,28 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
             let behind = group.due.iter().copied().filter(|row| !ready_ids.contains(row.id.as_str()));
             if blocker.held {
                 behind_sending.extend(behind);
+            } else if blocker.dead {
+                postponements.push_for(DEAD_DELAY, behind);
             } else {
                 postponements.push(blocker.delay(), behind);
             }
         }
 
         let chain = end_at_failure(isolate_suspect(&earliest[..ready]));
-        if !chain.is_empty() {
-            claimable.push(chain.to_vec());
+        match chain.first() {
+            Some(first) if check.admits(first.lane.as_ref()) => {
+                claimable.push(chain[..chain.len().min(limits.chain_rows(first))].to_vec());
+            }
+            // The followers of a row without a quota wait like those of a running one.
+            Some(first) if ready == earliest.len() => {
+                behind_sending.extend(group.due.iter().filter(|row| row.id != first.id));
+            }
+            Some(_) | None => {}
         }
     }
 
     // Apply the claim's limits: first the number of rows, then their total size.
-    let rows = interleave(&claimable, limits.rows);
+    let rows = interleave(&claimable, limits.rows, &mut check);
     let sizes: Vec<(u64, bool)> = rows.iter().map(|row| (row.payload_bytes, row.suspect)).collect();
     let fitting = cut(&sizes, limits.bytes);
     let is_page_full = page.len() >= limits.page;
@@ -172,19 +215,22 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
                 id: row.id.clone(),
                 head: row.head.clone(),
                 payload_bytes: row.payload_bytes,
+                lane: row.lane.clone(),
             })
             .collect(),
-        deferred: postponements.0,
+        deferred: postponements.rows,
+        awaited_heads: postponements.awaited_heads,
+        left: check.into_left(),
     }
 }
 
-/// Returns the planned rows in order, ending each chain before its first row that could not be locked.
-pub fn unbroken(planned: &[Planned], is_locked: impl Fn(&str) -> bool) -> Vec<&Planned> {
+/// Returns the planned rows in order, ending each chain before its first row that the claim cannot take.
+pub fn unbroken(planned: &[Planned], mut can_take: impl FnMut(&Planned) -> bool) -> Vec<&Planned> {
     let mut broken = HashSet::new();
     planned
         .iter()
         .filter(|row| {
-            let is_intact = !broken.contains(row.head.as_str()) && is_locked(&row.id);
+            let is_intact = !broken.contains(row.head.as_str()) && can_take(row);
             if !is_intact {
                 broken.insert(row.head.as_str());
             }
@@ -206,17 +252,35 @@ impl AggregateRows<'_> {
 
 impl Waiting {
     /// Returns whether the row is due, and neither a SENDING nor a DEAD row blocks it.
-    pub(crate) fn is_ready(&self) -> bool {
+    pub fn is_ready(&self) -> bool {
         !self.held && !self.dead && self.wait_micros <= 0
+    }
+
+    /// Returns whether the row would be ready, had it not been postponed until its predecessor's end.
+    pub const fn is_only_postponed(&self) -> bool {
+        !self.held && !self.dead && self.was_postponed
     }
 
     /// Returns how long the rows behind this blocked row must wait.
     fn delay(&self) -> Duration {
-        if self.dead {
-            return DEAD_DELAY;
-        }
         Duration::from_micros(u64::try_from(self.wait_micros).unwrap_or(0))
     }
+}
+
+/// Returns how many of the due rows fit `bytes_max`, but at least one. A suspected poison message is always
+/// claimed alone.
+///
+/// `due` holds each row's payload size and whether it is suspected, in claim order.
+pub fn cut(due: &[(u64, bool)], bytes_max: usize) -> usize {
+    if due.first().is_some_and(|&(_, suspect)| suspect) {
+        return 1;
+    }
+    let mut bytes = 0_u64;
+    let fitting = due.iter().take_while(|&&(length, suspect)| {
+        bytes = bytes.saturating_add(length);
+        !suspect && bytes <= bytes_max as u64
+    });
+    fitting.count().max(1).min(due.len())
 }
 
 /// Groups the page's rows by their head. The groups are in the order of their first rows.
@@ -249,25 +313,52 @@ fn end_at_failure<'l, 'a>(ready: &'l [&'a Waiting]) -> &'l [&'a Waiting] {
     last.map_or(ready, |last| &ready[..=last])
 }
 
-/// Interleaves the chains: all first rows, then all second rows, and so on, up to `rows_max`.
-fn interleave<'a>(chains: &[Vec<&'a Waiting>], rows_max: usize) -> Vec<&'a Waiting> {
-    let longest = chains.iter().map(Vec::len).max().unwrap_or(0);
-    let rows =
-        (0..longest).flat_map(|index| chains.iter().filter_map(move |chain| chain.get(index).copied()));
-    rows.take(rows_max).collect()
+/// Interleaves the chains: all first rows, then all second rows, and so on, up to `rows_max`. `check` has counted the
+/// first rows. A chain ends before a later row that exceeds its quota.
+fn interleave<'a>(
+    chains: &[Vec<&'a Waiting>],
+    rows_max: usize,
+    check: &mut QuotaCheck<'_>,
+) -> Vec<&'a Waiting> {
+    let mut open: Vec<_> = chains.iter().collect();
+    let mut rows = Vec::new();
+    let mut index = 0;
+    while !open.is_empty() && rows.len() < rows_max {
+        open.retain(|chain| {
+            let row = chain
+                .get(index)
+                .filter(|row| rows.len() < rows_max && (index == 0 || check.admits(row.lane.as_ref())));
+            rows.extend(row);
+            row.is_some()
+        });
+        index += 1;
+    }
+    rows
 }
 
-/// The ids of the rows to postpone, by their delay in microseconds.
-#[derive(Default)]
-struct Postponements(BTreeMap<i64, Vec<String>>);
+struct Postponements<'q> {
+    limits: Limits<'q>,
+    /// The ids of the rows to postpone, by their delay in microseconds.
+    rows: BTreeMap<i64, Vec<String>>,
+    awaited_heads: BTreeSet<String>,
+}
 
-impl Postponements {
-    /// Adds rows. Delays are rounded up by at most an eighth, so that one statement can postpone many rows.
+impl Postponements<'_> {
+    /// Adds followers. Those that their predecessor's end will wake need not come back after `delay`.
     fn push<'a>(&mut self, delay: Duration, rows: impl Iterator<Item = &'a Waiting>) {
+        let (woken, others): (Vec<_>, Vec<_>) =
+            rows.partition(|row| self.limits.wakes_followers && self.limits.has_quota(row));
+        self.awaited_heads.extend(woken.iter().map(|row| row.head.clone()));
+        self.push_for(WOKEN_DELAY, woken.into_iter());
+        self.push_for(delay, others.into_iter());
+    }
+
+    /// Delays are rounded up by at most an eighth, so that one statement can postpone many rows.
+    fn push_for<'a>(&mut self, delay: Duration, rows: impl Iterator<Item = &'a Waiting>) {
         let micros = i64::try_from(delay.as_micros()).unwrap_or(i64::MAX);
         let ids: Vec<String> = rows.map(|row| row.id.clone()).collect();
         if micros > 0 && !ids.is_empty() {
-            self.0.entry(rounded(micros)).or_default().extend(ids);
+            self.rows.entry(rounded(micros)).or_default().extend(ids);
         }
     }
 }

@@ -1,6 +1,6 @@
 use super::*;
 
-fn limits(rows: u32) -> Limits {
+fn limits(rows: u32) -> Limits<'static> {
     Limits::new(rows, 1 << 20)
 }
 
@@ -243,7 +243,8 @@ fn a_full_page_says_that_more_may_be_due() {
 
 #[test]
 fn a_chain_ends_before_its_first_row_that_was_not_locked() {
-    let planned = |id: &str, head: &str| Planned { id: id.into(), head: head.into(), payload_bytes: 0 };
+    let planned =
+        |id: &str, head: &str| Planned { lane: None, id: id.into(), head: head.into(), payload_bytes: 0 };
     let rows = [
         planned("a1", "a1"),
         planned("b1", "b1"),
@@ -252,7 +253,7 @@ fn a_chain_ends_before_its_first_row_that_was_not_locked() {
         planned("a3", "a1"),
     ];
     let without = |lost: &str| -> Vec<String> {
-        unbroken(&rows, |id| id != lost).into_iter().map(|row| row.id.clone()).collect()
+        unbroken(&rows, |row| row.id != lost).into_iter().map(|row| row.id.clone()).collect()
     };
 
     assert_eq!(without("a1"), ["b1", "b2"]);
@@ -332,4 +333,17 @@ fn no_plan_takes_a_row_before_an_earlier_unfinished_one() {
         let moved = plan.deferred.values().flatten().collect::<Vec<_>>();
         assert!(moved.iter().all(|id| !taken.contains(*id)), "{plan:?}");
     }
+}
+
+#[test]
+fn bytes_cut_the_batch_but_never_to_nothing() {
+    assert_eq!(cut(&[(60, false), (40, false), (1, false)], 100), 2);
+    assert_eq!(cut(&[(1000, false), (1, false)], 100), 1);
+    assert_eq!(cut(&[], 100), 0);
+}
+
+#[test]
+fn a_suspected_poison_message_is_claimed_alone_when_it_comes_first() {
+    assert_eq!(cut(&[(1, true), (1, false)], 100), 1);
+    assert_eq!(cut(&[(1, false), (1, false), (1, true), (1, false)], 100), 2);
 }

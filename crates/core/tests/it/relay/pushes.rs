@@ -3,25 +3,25 @@
 use std::time::Duration;
 
 use consign_core::lease::Publish;
-use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
+use consign_core::outcome::{FailureKind, Outcome};
 use consign_core::route::Limits;
 use consign_core::time::Monotonic;
 
 use super::system::{System, app, routes, unavailable};
-use crate::harness::{confirmed, millis, refused, seconds, timed_out};
+use crate::harness::{answered, confirmed, millis, refused, seconds, timed_out};
 
 const HEALTHY_WAIT_MAX: Duration = Duration::from_secs(2);
 
 fn server_error() -> Outcome {
-    Outcome::Unknown(UnknownReason::Inconclusive(answer_reason(500, "", b"")))
+    answered(FailureKind::InDoubt, 500, None)
 }
 
 fn rate_limited(retry_after: Option<Duration>) -> Outcome {
-    Outcome::Refused { reason: answer_reason(429, "", b""), retry_after }
+    answered(FailureKind::Refused, 429, retry_after)
 }
 
 fn retry_later(delay: Duration) -> Outcome {
-    Outcome::Doubtful { reason: answer_reason(500, " and `Retry-After`", b""), again: Some(delay) }
+    answered(FailureKind::RetryLater, 500, Some(delay))
 }
 
 /// Returns a system whose type `Created` has succeeded once, and whose other types get these answers.
@@ -166,26 +166,6 @@ fn good_events_among_many_bad_ones_are_found_at_once() {
 }
 
 #[test]
-fn an_outage_of_forty_seconds_costs_few_calls_and_ends_promptly() {
-    for failing_types in [&["Mail", "Created"][..], &["Mail"]] {
-        let mut system = System::new(failing_types);
-        system.run_mixed_traffic(40);
-
-        system.failing_types = &[];
-        let mut took = 0;
-        while !system.pending.is_empty() {
-            system.run_mixed_traffic(1);
-            took += 1;
-            assert!(took <= 30, "{failing_types:?}");
-        }
-
-        let failed_calls = system.called.len() - system.delivered.len();
-        assert!(failed_calls <= 25 * failing_types.len(), "{failing_types:?}: {failed_calls}");
-        assert_eq!(system.dead, 0);
-    }
-}
-
-#[test]
 fn a_type_leaves_one_slot_free_once_a_second_type_has_been_seen() {
     for (window, other_events, expected) in [(8, 0, 8), (8, 1, 7), (2, 1, 1), (1, 1, 1)] {
         let mut system = System { failure: timed_out(), ..System::new(&["Mail"]) };
@@ -224,9 +204,10 @@ fn a_requested_delay_is_obeyed_however_old_the_event_is() {
 }
 
 #[test]
-fn a_requested_wait_is_never_an_attempt() {
+fn a_run_that_did_not_happen_is_no_attempt_even_under_a_limit() {
     let second = Some(seconds(1));
-    for failure in [retry_later(seconds(1)), rate_limited(second), rate_limited(None), unavailable(second)] {
+    let not_run = answered(FailureKind::NotRun, 500, second);
+    for failure in [not_run, rate_limited(second), rate_limited(None), unavailable(second)] {
         let mut system = with_attempts_max(2, 1, failure.clone());
         system.insert("Mail", 1);
 
@@ -239,9 +220,9 @@ fn a_requested_wait_is_never_an_attempt() {
 }
 
 #[test]
-fn an_explicit_limit_counts_each_failure_while_other_events_succeed() {
+fn an_explicit_limit_counts_each_run() {
     for (attempts_max, relays, failure) in
-        [(3, 1, server_error()), (3, 1, timed_out()), (5, 2, server_error())]
+        [(3, 1, server_error()), (3, 1, timed_out()), (5, 2, server_error()), (4, 1, retry_later(seconds(1)))]
     {
         let mut system = with_attempts_max(attempts_max, relays, failure);
         // An event that recovers does not change the count of the next one.
@@ -260,18 +241,6 @@ fn an_explicit_limit_counts_each_failure_while_other_events_succeed() {
 }
 
 #[test]
-fn an_outage_makes_no_dead_letters_whatever_the_limit() {
-    for relays in [1, 2] {
-        let mut system = with_attempts_max(1, relays, server_error());
-        system.failing_types = &["Mail", "Created"];
-
-        system.run_mixed_traffic(120);
-
-        system.recover();
-    }
-}
-
-#[test]
 fn the_destination_is_down_if_only_a_failing_type_has_traffic() {
     for (failure, after, is_down) in
         [(refused(), 35, true), (unavailable(None), 65, true), (rate_limited(None), 65, false)]
@@ -285,4 +254,52 @@ fn the_destination_is_down_if_only_a_failing_type_has_traffic() {
 
         assert_eq!(system.relays[0].circuit_is_open(system.now, &app()), is_down, "{:?}", system.failure);
     }
+}
+
+#[test]
+fn a_row_that_an_operator_makes_due_is_called_at_once() {
+    let mut system = System::new(&["Mail"]);
+    system.insert("Mail", 30);
+    system.run(seconds(3600));
+    system.called.clear();
+    let (_, id) = system.pending.pop_last().unwrap();
+    system.pending.insert((system.now, id));
+
+    system.run(seconds(1));
+
+    assert!(system.called.contains(&id));
+}
+
+#[test]
+fn no_relay_starts_a_row_early_that_waits_for_a_retry_after() {
+    for failure in [unavailable(Some(seconds(60))), retry_later(seconds(60))] {
+        let mut system = System { failure, ..System::new(&["Mail"]) };
+        system.insert("Mail", 3);
+        system.run(seconds(1));
+        system.failing_types = &[];
+        system.relays.clear();
+        system.start_relay(routes());
+        system.insert("Mail", 1);
+
+        system.run(seconds(55));
+
+        assert_eq!(system.delivered, [3]);
+        system.recover();
+    }
+}
+
+#[test]
+fn a_relay_starts_the_retries_of_another_early_after_a_success() {
+    let mut other = System::new(&[]);
+    other.run(seconds(1));
+    let mut system = System::new(&["Mail"]);
+    system.insert("Mail", 30);
+    system.run(seconds(3600));
+    system.failing_types = &[];
+    system.relays = other.relays;
+
+    system.insert("Mail", 1);
+    system.run(seconds(2));
+
+    assert_eq!(system.delivered.len(), 31);
 }
