@@ -293,10 +293,6 @@ fn shape(row: Row) -> Shape {
     let aggregates_per_writer = if row.fault.is_brief_kafka_error() {
         // A brief error can reorder only events that follow each other closely.
         1
-    } else if row.fault == Fault::Deployment && row.has(Extra::Ordered) {
-        // Each probe rewrites the rows of its aggregate. With few aggregates, the average of the writes would mostly
-        // show which ones were chosen.
-        25
     } else {
         4
     };

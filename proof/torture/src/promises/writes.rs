@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use serde::Serialize;
 
 use super::deployment::Deployment;
-use super::table::{Extra, Fault, Row, Table};
+use super::table::{Fault, Row, Table};
 use crate::database::{Database, Kind};
 
 /// The usual average. Sending a row needs one write. In an outage, each of the two relays may also claim and release it once.
@@ -15,9 +15,6 @@ const PER_INTERRUPTED_ROW_MAX: u64 = 10;
 /// The average for rows that are postponed. Five claims and releases need ten writes, waking the row one, and sending it
 /// two. The rest is for probes, and for the copy and the marker of a poller's row.
 const PER_POSTPONED_ROW_MAX: u64 = 16;
-/// The average for the backlog of ordered pushes in a deployment. Its rows are also postponed behind each retry of their
-/// aggregate's first row, and the number of those retries is random.
-const PER_ORDERED_BACKLOG_ROW_MAX: u64 = 24;
 
 /// The writes to a set of rows.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
@@ -61,9 +58,7 @@ impl Writes {
 
 /// Returns the limit of the average over the waiting rows.
 pub fn per_waiting_row_max(row: Row) -> u64 {
-    if row.fault == Fault::Deployment && row.has(Extra::Ordered) {
-        PER_ORDERED_BACKLOG_ROW_MAX
-    } else if postpones_main_type(row) || matches!(row.fault, Fault::HandlerOutage | Fault::LongHandlers) {
+    if postpones_main_type(row) || matches!(row.fault, Fault::HandlerOutage | Fault::LongHandlers) {
         PER_POSTPONED_ROW_MAX
     } else if row.fault.delays_topic() {
         PER_ROW_MAX
