@@ -295,7 +295,8 @@ sections! {
         /// requeue or discard it. `"skip"` publishes them.
         pub on_dead: String = "block".into(),
         /// Ordered mode on a database server: the number of partitions by which relays divide the aggregates,
-        /// 1 to 1024. Use the same value for all relays of an outbox.
+        /// 1 to 1024. Use the same value for all relays of an outbox. Without this key, relays that have only HTTP
+        /// destinations use no partitions.
         pub partitions: u64 = PARTITIONS.into(),
         /// Ordered and exclusive mode on a database server: how long a relay keeps its partitions or its
         /// leadership after its last renewal, 3 to 3600.

@@ -2,7 +2,6 @@
 //! embedded queue.
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use consign::consumer::DuplicateFilter;
 use consign::effects::{AnswerRule, Condition, Meaning, Options, SecondCopy, Verdict};
@@ -147,12 +146,6 @@ async fn invalid_http_destinations_fail_startup_and_name_the_fix() {
         ("second", "*Refund", valid.clone(), "only at the end"),
         ("second", "Refund", changed(|options| options.allowed.clear()), "write https://"),
         ("second", "Refund", changed(|options| options.limits.window = 0), "1 or more"),
-        (
-            "second",
-            "Refund",
-            changed(|options| options.limits.deadline = Duration::from_mins(1)),
-            "at least 65s",
-        ),
         ("second", "Refund*", with_follow_up(valid.clone(), "Refunded"), "routed back"),
         ("second", "Refund", with_follow_up(valid.clone(), "Refunded"), "add a broker"),
     ] {

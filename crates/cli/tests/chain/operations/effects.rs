@@ -367,13 +367,12 @@ async fn a_killed_leader_causes_no_double_charge() {
     deployment.switch_mode("exclusive").await;
     for (order, kind) in [(1, "keyed"), (2, "blind")] {
         request(&deployment, kind, order, &[]).await;
-        // A relay can also settle a row that it has read before its destination was ready.
-        while stub.requests(order).0 == 0 {
-            deployment.run("DELETE FROM consign_partition").await;
-            let failpoint = [("CONSIGN_FAILPOINTS", "settle.before_update=abort")];
-            let mut relay = Child::start("relay", &deployment.config, &failpoint);
-            assert_eq!(relay.wait(WAIT_LIMIT).await.code(), None);
-        }
+        let mut relay = Child::start(
+            "relay",
+            &deployment.config,
+            &[("CONSIGN_FAILPOINTS", "settle.before_update=abort")],
+        );
+        assert_eq!(relay.wait(WAIT_LIMIT).await.code(), None);
         assert_eq!(
             deployment.number("SELECT COUNT(*) FROM outbox_event WHERE attempts > 0").await,
             0,

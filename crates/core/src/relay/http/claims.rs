@@ -232,8 +232,10 @@ impl<D: RandomSource> Relay<D> {
         let mut refill_rows = 0;
         for (name, http) in self.http_destinations() {
             let is_dedicated = kind == ClaimKind::Dedicated;
+            // At the start, a destination is usually ready by the end of the first claim.
+            let is_unavailable = self.destinations[name].circuit.is_unavailable() && !http.types.is_empty();
             let (quota, is_newest) = match is_dedicated.then(|| http.probe_quota(now)).flatten() {
-                _ if self.destinations[name].circuit.is_unavailable() || is_dedicated && refill_rows > 0 => {
+                _ if is_unavailable || is_dedicated && refill_rows > 0 => {
                     (DestinationQuota::default(), false)
                 }
                 Some(probe) => probe,
