@@ -70,7 +70,11 @@ impl Run<'_> {
             let delay = self.elapsed().saturating_sub(event.plan.at);
             let runs =
                 (0..self.scenario.durations.len()).map(|event_type| longest_run(self.scenario, event_type));
-            let wait = runs.filter(|_| is_new_type || self.processes.len() > 1).fold(TIMEOUT, Duration::max);
+            // A second slow type can take the last slot.
+            let has_two_slow_types = runs.clone().filter(|run| *run > QUICK).count() > 1;
+            let wait = runs
+                .filter(|_| is_new_type || has_two_slow_types || self.processes.len() > 1)
+                .fold(TIMEOUT, Duration::max);
             let bound = self.processes.iter().fold(DELAY_MARGIN, |bound, _| bound + wait);
             require!(
                 self.log,
@@ -127,8 +131,10 @@ impl Run<'_> {
 /// Returns the time since the start by which every event must have ended. The handlers may run one after the other.
 fn liveness_bound(scenario: &Scenario) -> Duration {
     let work = scenario.events.iter().map(|event| longest_run(scenario, event.event_type));
-    // Each relay counts an event's failures for itself.
-    let counting = LIVENESS_BOUND * u32::try_from(scenario.relays).unwrap_or(u32::MAX);
+    // Each relay counts an event's failures for itself, and the events of an aggregate fail one after the other.
+    let is_chained = |event: &&PlannedEvent| event.payload == Payload::Failing && event.aggregate.is_some();
+    let turns = scenario.relays * scenario.events.iter().filter(is_chained).count().max(1);
+    let counting = LIVENESS_BOUND * u32::try_from(turns).unwrap_or(u32::MAX);
     BUSY_PERIOD + scenario.retry().min_age_before_dead + work.sum::<Duration>() + counting
 }
 

@@ -75,6 +75,14 @@ impl SimStore {
         }
         let mut rows = interleave(&chains);
         let left = self.keep_within_quotas(&mut rows, request, true);
+        // The followers of a row without a quota wait like those of a running one.
+        let without_quota =
+            chains.iter().filter(|chain| chain.first().is_some_and(|head| !rows.contains(head)));
+        for head in without_quota.map(|chain| &self.rows[chain[0]]).filter(|head| head.aggregate.is_some()) {
+            let follows =
+                |number: &&usize| **number != head.number && self.rows[**number].aggregate == head.aggregate;
+            held.extend(due.iter().filter(follows));
+        }
         rows.truncate(limit);
         let fitting = self.fitting(&rows, request.bytes_max);
         let more = full || fitting < chains.iter().map(Vec::len).sum();
