@@ -1,16 +1,23 @@
 import subprocess
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from functools import cache
+from pathlib import Path
 from typing import cast
 from uuid import uuid4
 
 import pytest
 
+import variants_node
+import variants_python
 from projects import Variant, plain_url
 from servers import Database, variable
 from service import Service, running
 from variants import VARIANTS
+from workers import Program, Site
+
+# Add a language's worker programs here.
+PROGRAMS = [*variants_python.WORKERS, *variants_node.WORKERS]
 
 CONFIG = """
 store = {{ url = "{url}"{schema} }}
@@ -88,3 +95,46 @@ def new_inbox(request: pytest.FixtureRequest) -> None:
     """An inbox remembers failures and warnings, so each test gets its own."""
     if "service" in request.fixturenames:
         request.getfixturevalue("service").create()
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Runs a test with a site on each worker program and database. pytest.ini explains the markers."""
+    if "empty_site" not in metafunc.fixturenames:
+        return
+    marker = metafunc.definition.get_closest_marker
+    only, plain_on = marker("only_worker"), marker("plain_on")
+    plain_kinds = plain_on.args[0].split() if plain_on else ["postgres"]
+
+    cases = []
+    for program in PROGRAMS:
+        is_pooled = marker("pooled") and "postgres" in program.databases
+        for kind in (*program.databases, *(["pgbouncer"] if is_pooled else [])):
+            actual = {"language": program.language, "library": program.library, "database": kind}
+            if only and any(actual[name] not in allowed.split() for name, allowed in only.kwargs.items()):
+                continue
+            is_plain = (any if marker("everywhere") else all)([program.is_main, kind in plain_kinds])
+            marks = [] if is_plain else [pytest.mark.full]
+            cases.append(pytest.param((program, kind), marks=marks, id="-".join(actual.values())))
+    metafunc.parametrize("empty_site", cases, indirect=True)
+
+
+@pytest.fixture
+def empty_site(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Site]:
+    """A database without consign's tables."""
+    program: Program
+    program, kind = request.param
+    program.project.prepare()
+    database = Database("postgres" if kind == "pgbouncer" else kind, f"worker_{uuid4().hex[:12]}")
+    try:
+        with closing(Site(program, database, tmp_path)) as site:
+            if kind == "pgbouncer":
+                site.use_pgbouncer()
+            yield site
+    finally:
+        database.drop()
+
+
+@pytest.fixture
+def site(empty_site: Site) -> Site:
+    empty_site.create_tables()
+    return empty_site

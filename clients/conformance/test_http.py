@@ -24,6 +24,44 @@ def test_each_result_has_its_status(service: Service) -> None:
         assert service.stored(order) == (1, 1)
 
 
+def test_each_answer_names_its_result(service: Service) -> None:
+    for adapter in service.variant.adapters:
+        order = Order()
+        pushes = [*(order | {"then": then} for then in ("fail", "retry_later", "reject")), b"", order]
+
+        answers = [service.request(adapter, each) for each in (*pushes, order | {"amount": 101})]
+
+        assert [(status, headers["Consign-Result"]) for status, _, headers in answers] == [
+            (500, "error"),
+            (500, "later"),
+            (422, "rejected"),
+            (422, "rejected"),
+            (204, None),
+            (422, "rejected"),
+        ]
+
+
+def test_answer_names_a_locked_marker(service: Service) -> None:
+    order = Order()
+    table = f"{service.prefix}consumed_operation (consumer_name, business_key)"
+
+    with service.database.holding(f"INSERT INTO {table} VALUES ('{service.name}:pushed', '{order.key}')"):
+        status, _, headers = service.request(service.variant.adapters[0], order)
+
+    assert (status, headers["Consign-Result"]) == (500, "busy")
+
+
+def test_answer_names_a_failing_database(service: Service) -> None:
+    service.link.cut()
+    try:
+        status, _, headers = service.request(service.variant.adapters[0], Order())
+    finally:
+        service.link.restore()
+        service.until_healthy()
+
+    assert (status, headers["Consign-Result"]) == (500, "unavailable")
+
+
 def test_failing_handler_leaves_the_count_of_attempts_to_consign(service: Service) -> None:
     order = Order(then="fail")
 

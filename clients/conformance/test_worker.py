@@ -8,74 +8,34 @@ import socket
 import stat
 import tomllib
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from http.client import HTTPConnection
+from itertools import pairwise
 from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 from uuid import uuid4
 
 import pytest
 
-import variants_node
 import variants_python
 from projects import plain_url
 from servers import DEADLINE_SECONDS, Database, reserved_port
 from service import running
 from signatures import sign_push
-from workers import Program, Site, Worker, command_line, is_running
+from workers import PATIENT, Site, Worker, command_line, is_running
 
 pytestmark = pytest.mark.servers
 
-# Add a language's programs here.
-PROGRAMS = [*variants_python.WORKERS, *variants_node.WORKERS]
-
 # Plain CI also runs such a test on MySQL, and with the programs for further libraries on PostgreSQL.
 everywhere = pytest.mark.everywhere
-# No handler reaches this timeout, and no drain ends by it.
-PATIENT = 600
 BROKER_RELAY = """
 store = {{ url = "${{DATABASE_URL}}"{schema} }}
 relay.mode = "competing"
 destination.main = {{ type = "embedded", path = "queues.db", queue = [{{ name = "q", bindings = ["#"] }}] }}
 route = [{{ event_type = "*", destination = "main" }}]
 """
-
-
-def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    is_everywhere = metafunc.definition.get_closest_marker("everywhere") is not None
-    only = metafunc.definition.get_closest_marker("only_worker")
-    cases = []
-    for program in PROGRAMS:
-        for kind in program.databases:
-            actual = {"language": program.language, "library": program.library, "database": kind}
-            if only and any(actual[name] not in allowed.split() for name, allowed in only.kwargs.items()):
-                continue
-            is_plain = (any if is_everywhere else all)([program.is_main, kind == "postgres"])
-            marks = [] if is_plain else [pytest.mark.full]
-            cases.append(pytest.param((program, kind), marks=marks, id="-".join(actual.values())))
-    metafunc.parametrize("empty_site", cases, indirect=True)
-
-
-@pytest.fixture
-def empty_site(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Site]:
-    """A database without consign's tables."""
-    program: Program
-    program, kind = request.param
-    program.project.prepare()
-    database = Database(kind, f"worker_{uuid4().hex[:12]}")
-    try:
-        with closing(Site(program, database, tmp_path)) as site:
-            yield site
-    finally:
-        database.drop()
-
-
-@pytest.fixture
-def site(empty_site: Site) -> Site:
-    empty_site.create_tables()
-    return empty_site
 
 
 def start_with_running_handler(site: Site, **fields: object) -> tuple[Worker, str]:
@@ -604,3 +564,126 @@ def test_largest_headers_of_emit_reach_a_handler_and_larger_ones_fail(site: Site
     site.until("both results", site.events, {fitting: "SENT", larger: "DEAD"})
     assert site.effects() == [fitting]
     assert "the limit of a push" in site.events("last_error")[larger]
+
+
+def test_workers_with_different_types_keep_the_order_of_an_aggregate(site: Site) -> None:
+    jobs = [site.emit(event_type, "a", **site.recorded) for event_type in ("Job", "Other") * 10]
+
+    only = site.start("--only", "Job", timeout_seconds=PATIENT)
+    others = site.start(except_types=["Job"], timeout_seconds=PATIENT)
+
+    site.until_all_sent()
+    assert site.effects() == jobs
+    assert site.starts() == [only.process.pid, others.process.pid] * 10
+
+
+def test_status_names_a_type_that_no_worker_takes(site: Site) -> None:
+    taken, untaken = site.emit("Job"), site.emit("Other")
+    hour_ago = "created_at - INTERVAL '1' HOUR"
+    site.database.execute(
+        f"UPDATE {site.prefix}outbox_event SET available_at = {hour_ago}, created_at = {hour_ago}"
+    )
+
+    site.start("--except", "Other")
+    site.until("the other type's event", lambda: site.events()[taken], "SENT")
+
+    site.until("the problem", lambda: "type-untaken" in site.run("status", "--json").output)
+    assert "Other" in site.run("status").output
+    assert site.events()[untaken] == "NEW"
+
+
+def test_chosen_type_without_a_handler_is_refused(empty_site: Site) -> None:
+    assert "Jbo" in empty_site.run("--only", "Jbo", code=2).output
+
+
+def test_health_probe_fails_while_every_slot_is_past_its_timeout(site: Site) -> None:
+    """WK17"""
+    handlers = {"Job": {"timeout_seconds": 1}, "Other": {"task": True, "timeout_seconds": 1}}
+
+    def probe() -> int | None:
+        with closing(HTTPConnection("127.0.0.1", port, timeout=DEADLINE_SECONDS)) as connection:
+            with suppress(ConnectionRefusedError):
+                connection.request("GET", "/health")
+                return connection.getresponse().status
+            return None
+
+    with reserved_port() as port:
+        site.emit("Job", **site.held)
+        site.start(handlers=handlers, concurrency=2, timeout_seconds=PATIENT, health_port=port)
+        site.until_started(1)
+        assert probe() == 200
+
+        site.emit("Other", **site.held)
+        site.until("the failing probe", probe, 503)
+        assert len(site.starts()) == 2
+
+        site.release()
+        site.until("the working probe", probe, 200)
+
+
+@pytest.mark.only_worker(database="postgres")
+@pytest.mark.parametrize(
+    ("options", "limit"), [({}, 4), pytest.param({"own_connections": 3}, 3, marks=pytest.mark.full)]
+)
+def test_consign_keeps_to_its_own_connections_in_a_burst(
+    site: Site, options: dict[str, Any], limit: int
+) -> None:
+    """WK20"""
+    user = f"user_{uuid4().hex[:12]}"
+    site.database.execute(f"CREATE USER {user} SUPERUSER PASSWORD '{user}'")
+    url = plain_url(site.url.set(username=user, password=user))
+    samples: list[set[tuple[Any, ...]]] = []
+
+    def sample_and_read_statuses() -> set[str]:
+        samples.append(set(site.database.rows(f"SELECT pid FROM pg_stat_activity WHERE usename = '{user}'")))
+        return set(site.events().values())
+
+    try:
+        for number in range(150):
+            site.emit(("Job", "Other")[number % 2], f"aggregate-{number % 50}")
+        site.start(database_url=url, timeout_seconds=PATIENT, **options)
+        site.until("the first effect", lambda: bool(site.effects()))
+        site.until("all events to be sent", sample_and_read_statuses, {"SENT"})
+        sample_and_read_statuses()
+    finally:
+        site.database.execute(f"DROP USER {user}")
+
+    # The server lists a closed session for a moment, so only those in two samples in a row count.
+    assert 0 < max(len(first & second) for first, second in pairwise(samples)) <= limit
+
+
+def test_first_error_ends_a_worker_that_raises_errors(site: Site) -> None:
+    site.emit(fail=1)
+
+    worker = site.start(raise_errors=True)
+
+    assert worker.wait() != 0
+    assert "card 4242 was declined" in worker.stderr.read_text()
+
+
+@pytest.mark.plain_on("postgres mysql")
+def test_only_an_event_that_still_waits_for_its_time_can_be_cancelled(site: Site) -> None:
+    """WK15"""
+    scheduled, next_one = site.emit(aggregate="a"), site.emit(aggregate="a")
+    site.database.execute(
+        f"UPDATE {site.prefix}outbox_event SET available_at = available_at + INTERVAL '1' HOUR "
+        f"WHERE event_id = '{scheduled}'"
+    )
+    retried, follower = site.emit("Other", "b", fail=1), site.emit(aggregate="b")
+    started = site.emit(**site.held)
+    site.start(handlers={"Job": {}, "Other": {"backoff_seconds": [3600]}}, timeout_seconds=PATIENT)
+    site.until_started(1)
+    site.until("the failure", lambda: site.events("last_error")[retried] is not None)
+
+    too_late = [scheduled, retried, follower, started, "unknown"]
+    calls = [
+        {"id": scheduled, "commit": False},
+        *({"id": job, "commit": True} for job in (scheduled, *too_late)),
+    ]
+    results = json.loads(site.run(variables={"CANCEL": json.dumps(calls)}).stdout.read_text())
+    site.release()
+
+    assert results == [True, True, *(False for _ in too_late)]
+    expected = {scheduled: "DISCARDED", next_one: "SENT", retried: "NEW", follower: "NEW", started: "SENT"}
+    site.until("the other events", site.events, expected)
+    assert sorted(site.effects()) == sorted([next_one, started])

@@ -11,11 +11,13 @@ from pathlib import Path
 from typing import Any
 from uuid import uuid4
 
-from sqlalchemy import URL
+from sqlalchemy import URL, make_url
 
 from projects import Command, Project, plain_url
 from servers import DEADLINE_SECONDS, Database, Processes, variable
 
+# No handler reaches this timeout, and no drain ends by it.
+PATIENT = 600
 CONFIG = """
 store = {{ url = "{url}"{schema} }}
 consumer = [{{ name = "jobs", push_to = "http://127.0.0.1:8000/" }}]
@@ -44,10 +46,15 @@ class Worker:
     process: subprocess.Popen[bytes]
     stdout: Path
     stderr: Path
+    log_file: Path
 
     @property
     def output(self) -> str:
         return self.stdout.read_text() + self.stderr.read_text()
+
+    def log(self, *words: str) -> list[Any]:
+        """Returns the package's warnings and errors that contain all the words."""
+        return [entry for entry in read_lines(self.log_file) if all(word in entry["text"] for word in words)]
 
     def wait(self) -> int:
         return self.process.wait(DEADLINE_SECONDS)
@@ -59,7 +66,7 @@ class Worker:
 
 
 class Site:
-    """A database with the table `effect`, and the workers of one test."""
+    """A database with the tables `effect` and `failure`, and the workers of one test."""
 
     def __init__(self, program: Program, database: Database, folder: Path) -> None:
         self.program, self.database, self.folder = program, database, folder
@@ -69,6 +76,7 @@ class Site:
         self.prefix = self.schema and f"{self.schema}."
         self.until = Processes().until
         self._workers: list[Worker] = []
+        self._variables: dict[str, str] = {}
 
         # A handler that gets these fields records its start, and waits for `release`.
         self._started, self._gate = folder / "started", folder / "gate"
@@ -80,7 +88,16 @@ class Site:
         self.temporary.mkdir()
         self.binary.parent.mkdir()
         self.binary.symlink_to(variable("BINARY"))
-        database.execute("CREATE TABLE effect (position SERIAL, job VARCHAR(32) NOT NULL)")
+        database.execute(
+            "CREATE TABLE effect (position SERIAL, job VARCHAR(32) NOT NULL)",
+            "CREATE TABLE failure (job VARCHAR(32) NOT NULL, error VARCHAR(64) NOT NULL)",
+        )
+
+    def use_pgbouncer(self) -> None:
+        """Both the workers' pools and consign then share PgBouncer's four connections."""
+        pooler = make_url(variable("PGBOUNCER_URL"))
+        self.url = self.url.set(host=pooler.host, port=pooler.port)
+        self._variables["CONSIGN__STORE__POOLED"] = "true"
 
     def create_tables(self) -> None:
         schema = self.schema and f', schema = "{self.schema}"'
@@ -92,7 +109,14 @@ class Site:
         environment = {"DATABASE_URL": plain_url(self.database.url)}
         subprocess.run([variable("BINARY"), *arguments], cwd=self.folder, env=environment, check=True)
 
-    def start(self, *arguments: str, variables: Mapping[str, str] | None = None, **options: object) -> Worker:
+    def start(
+        self,
+        *arguments: str,
+        variables: Mapping[str, str] | None = None,
+        handlers: Mapping[str, object] | None = None,
+        **options: object,
+    ) -> Worker:
+        stdout, stderr, log = (self.folder / f"{len(self._workers)}.{end}" for end in ("out", "err", "log"))
         paths = [path for path in os.environ["PATH"].split(os.pathsep) if not Path(path, "consign").exists()]
         environment = {
             **{name: value for name, value in os.environ.items() if not name.startswith("CONSIGN_")},
@@ -102,11 +126,13 @@ class Site:
             "DATABASE_URL": self.program.url(self.url),
             "SCHEMA": self.schema,
             "WORKER_OPTIONS": json.dumps(options),
+            "HANDLERS": json.dumps(handlers or {"Job": {}, "Other": {}}),
+            "LOG": str(log),
+            **self._variables,
             **self.program.variables,
             **(variables or {}),
         }
 
-        stdout, stderr = (self.folder / f"{len(self._workers)}.{name}" for name in ("stdout", "stderr"))
         with stdout.open("w") as out, stderr.open("w") as err:
             process = subprocess.Popen(
                 [*self.program.command, *arguments],
@@ -117,7 +143,7 @@ class Site:
                 stderr=err,
                 start_new_session=True,
             )
-        self._workers.append(Worker(process, stdout, stderr))
+        self._workers.append(Worker(process, stdout, stderr, log))
         return self._workers[-1]
 
     def run(self, *arguments: str, code: int = 0, **options: Any) -> Worker:
@@ -131,7 +157,11 @@ class Site:
     def emit(self, event_type: str = "Job", aggregate: str = "", **fields: object) -> str:
         """Writes an event whose handler inserts the event's id into `effect`, and returns that id."""
         job = uuid4().hex
-        payload = json.dumps({"sql": [f"INSERT INTO effect (job) VALUES ('{job}')"], **fields})
+        usual = {
+            "sql": [f"INSERT INTO effect (job) VALUES ('{job}')"],
+            "give_up_sql": [f"INSERT INTO failure VALUES ('{job}', '{{error}}')"],
+        }
+        payload = json.dumps({**usual, **fields})
         literal = payload.replace("'", "''").replace(":", r"\:")
         self.database.execute(
             f"INSERT INTO {self.prefix}outbox_event (event_id, event_type, aggregate_id, payload) "
@@ -141,6 +171,10 @@ class Site:
 
     def effects(self) -> list[str]:
         return [job for (job,) in self.database.rows("SELECT job FROM effect ORDER BY position")]
+
+    def failures(self) -> list[tuple[Any, ...]]:
+        """Returns the job and the error's class for each committed give-up callback."""
+        return self.database.rows("SELECT job, error FROM failure")
 
     def events(self, column: str = "status") -> dict[str, Any]:
         return {
@@ -179,6 +213,11 @@ class Site:
                         os.kill(pid, signal.SIGKILL)
             worker.wait()
             print(f"--- {worker.process.args!r}\n{worker.output}")
+
+
+def read_lines(path: Path) -> list[Any]:
+    """Returns the complete lines of JSON in a file that a program appends to."""
+    return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
 
 
 def children(parent: int) -> list[int]:
