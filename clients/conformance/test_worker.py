@@ -525,7 +525,7 @@ def test_sys_exit_in_a_handler_is_logged_and_ends_no_other_handler(site: Site) -
 
     exiting = site.emit("Other", exit=True)
     site.until("the log of the exit", lambda: "SystemExit: 3" in worker.output)
-    site.until("the stored cause", lambda: "(SystemExit)" in str(site.events("last_error")[exiting]))
+    site.until("the stored cause", lambda: "(SystemExit at " in str(site.events("last_error")[exiting]))
     site.release()
 
     site.until("the effect of the running handler", site.effects, [job])

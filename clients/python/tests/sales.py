@@ -8,11 +8,14 @@ from uuid import uuid4
 from sqlalchemy import String, create_engine, make_url, text
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
+from signatures import sign_push
+
 URL = make_url(os.environ["DATABASE_URL"])
 IS_MYSQL = URL.get_backend_name() == "mysql"
 SCHEMA = None if IS_MYSQL else "consign"
 PREFIX = f"{SCHEMA}." if SCHEMA else ""
 NOTHING, ONCE = (0, 0), (1, 1)
+SECRET = f"whsec_{'A' * 32}"
 engine = create_engine(URL)
 
 
@@ -44,3 +47,11 @@ class Sale:
         condition = f"business_key = '{self.id}' AND comparison_version IS NULL"  # without the copies
         markers = rows(f"SELECT 1 FROM {PREFIX}consumed_operation WHERE {condition}")
         return len(effects), len(markers)
+
+    def headers(self, attempt: int = 1) -> dict[str, str]:
+        """Returns the headers with which consign pushes this message."""
+        event = {
+            "Consign-Event-Type": "Sold",
+            "Consign-Headers": json.dumps({"consign-attempt": str(attempt)}),
+        }
+        return sign_push(SECRET, self.id, self.message[2].decode(), event)

@@ -8,11 +8,12 @@ from functools import wraps
 from typing import Any
 
 import pytest
-from consign_outbox.sqlalchemy_asyncio import Inbox, emit
+from consign_outbox.sqlalchemy_asyncio import AsyncJob, Inbox, emit
+from consign_outbox.testing import deliver_async
 from sqlalchemy import NullPool, text
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session, async_sessionmaker, create_async_engine
 
-from sales import IS_MYSQL, NOTHING, ONCE, SCHEMA, URL, Effect, Sale
+from sales import IS_MYSQL, NOTHING, ONCE, SCHEMA, SECRET, URL, Effect, Sale
 
 engine = create_async_engine(
     URL.set(drivername="mysql+aiomysql" if IS_MYSQL else "postgresql+asyncpg"), poolclass=NullPool
@@ -161,3 +162,81 @@ async def test_handler_has_the_context_variables_of_its_caller_and_not_of_earlie
         assert (await inbox_for(handler).handle(*Sale().message)).outcome == "applied"
 
     assert seen == ["caller", "caller"]
+
+
+async def push(inbox: Inbox, sale: Sale) -> tuple[int, bytes]:
+    sent: list[Any] = []
+
+    async def receive() -> dict[str, Any]:
+        return {"type": "http.request", "body": sale.message[2]}
+
+    async def send(message: Any) -> None:
+        sent.append(message)
+
+    headers = [(name.encode(), value.encode()) for name, value in sale.headers().items()]
+    await inbox.asgi(SECRET)({"type": "http", "method": "POST", "headers": headers}, receive, send)
+    return sent[0]["status"], sent[1]["body"]
+
+
+@in_event_loop
+async def test_task_is_cancelled_at_its_timeout_and_the_reason_says_where() -> None:
+    sale, inbox = Sale(), Inbox("billing", engine, schema=SCHEMA)
+
+    @inbox.task("Sold", key="{id}", timeout=0.01)
+    async def hang(_: object, job: AsyncJob) -> None:
+        await asyncio.Event().wait()
+
+    status, text = await push(inbox, sale)
+
+    assert (status, sale.stored()) == (500, NOTHING)
+    assert b"test_asyncio.py:" in text and b"exceeded its timeout" in text
+
+
+@in_event_loop
+async def test_timeout_does_not_cancel_a_finish() -> None:
+    sessions = async_scoped_session(async_sessionmaker(engine), asyncio.current_task)
+    sale, inbox = Sale(), Inbox("billing", sessions, schema=SCHEMA)
+
+    @inbox.task("Sold", key="{id}", timeout=0.01)
+    async def store(payload: dict[str, str], job: AsyncJob) -> None:
+        async with job.finish() as db:
+            await asyncio.sleep(0.2)
+            await bill(db, payload)
+
+    assert (await push(inbox, sale), sale.stored()) == ((204, b""), ONCE)
+    await sessions.remove()
+
+
+@in_event_loop
+async def test_task_finishes_in_the_transaction_of_a_test() -> None:
+    sale, inbox = Sale(), Inbox("billing", engine, schema=SCHEMA)
+
+    @inbox.task("Sold", key="{id}")
+    async def store(payload: dict[str, str], job: AsyncJob) -> None:
+        async with job.finish() as db:
+            await bill(db, payload)
+
+    async with AsyncSession(engine) as db:
+        assert await deliver_async(db, inbox, "Sold", {"id": sale.id}) == "applied"
+        assert await db.get(Effect, sale.id)
+    assert sale.stored() == NOTHING
+
+
+@in_event_loop
+async def test_idle_transaction_is_named_although_the_driver_reports_a_closed_connection() -> None:
+    async def idle(db: AsyncSession, _: object) -> None:
+        await db.execute(text("SELECT 1"))
+        await asyncio.sleep(2)
+
+    mysql = {"init_command": "SET SESSION wait_timeout = 1"}
+    postgres = {"server_settings": {"idle_in_transaction_session_timeout": "1s"}}
+    limited = create_async_engine(
+        engine.url, poolclass=NullPool, connect_args=mysql if IS_MYSQL else postgres
+    )
+    inbox = inbox_for(idle, limited)
+
+    # A busy machine can stall for a second in the inbox's own transactions too.
+    for _ in range(3):
+        if "into a task" in (await inbox.handle(*Sale().message)).reason:
+            return
+    pytest.fail("no reason recommends a task")

@@ -7,13 +7,14 @@ import django
 import django.test
 import pymysql
 import pytest
-from consign_outbox.django import Inbox, atomic_save, emit
+from consign_outbox import Job, Reject
+from consign_outbox.django import Inbox, atomic_save, cancel, emit
 from django.conf import settings
 from django.db import connection, connections, models, transaction
 from django.db.models.signals import post_delete, post_save
 from django.utils import timezone, translation
 
-from sales import IS_MYSQL, NOTHING, ONCE, PREFIX, SCHEMA, URL, Sale, rows
+from sales import IS_MYSQL, NOTHING, ONCE, PREFIX, SCHEMA, SECRET, URL, Sale, rows
 
 pymysql.install_as_MySQLdb()  # mysqlclient would have to be compiled
 DATABASE = {
@@ -208,3 +209,29 @@ def test_sqlite_is_refused_by_name() -> None:
         emit("Sold", {}, using="sqlite")
     with pytest.raises(ValueError, match="'sqlite' is not supported"):
         Inbox("billing", using="sqlite").once("key", lambda: None)
+
+
+def test_task_holds_no_connection_and_its_callback_takes_none() -> None:
+    sale, inbox = Sale(), Inbox("billing", schema=SCHEMA)
+
+    @inbox.task("Sold", key="{id}", on_give_up=lambda payload, error: execute("default", sale.insert))
+    def reject(_: object, job: Job[Any]) -> None:
+        raise Reject(f"the connection is {connection.connection}")
+
+    request = django.test.RequestFactory().post(
+        "/", sale.message[2], "application/json", headers=sale.headers()
+    )
+    response = inbox.as_view(SECRET)(request)
+
+    assert (response["Consign-Result"], response.content) == ("given-up", b"the connection is None")
+    assert sale.stored() == (1, 0)
+
+
+def test_cancel_needs_an_atomic_block() -> None:
+    with transaction.atomic():
+        event_id = emit("Reminder", {}, delay=3600, schema=SCHEMA)
+
+    with pytest.raises(transaction.TransactionManagementError):
+        cancel(event_id, schema=SCHEMA)
+    with transaction.atomic():
+        assert [cancel(event_id, schema=SCHEMA) for _ in range(2)] == [True, False]

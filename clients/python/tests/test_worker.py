@@ -21,8 +21,8 @@ from sales import IS_MYSQL, NOTHING, SCHEMA, URL, Sale
 # Records its URL and its config beside itself, and then waits for the request to drain unless it is idle.
 STUB = f"""#!{sys.executable} -S
 import json, os, sys
-if sys.argv[1] == "version":
-    sys.exit(print('{{"version": "0.2.0"}}'))
+if sys.argv[1] == "worker-config":
+    os.execv(os.environ["CONSIGN_TEST_BINARY"], sys.argv)
 record = [os.environ["DATABASE_URL"], open(os.environ["CONSIGN_CONFIG"]).read()]
 with open(__file__ + ".json", "w") as file:
     json.dump(record, file)
@@ -186,11 +186,21 @@ def test_small_pool_is_reported(stub: Path, caplog: pytest.LogCaptureFixture) ->
 
 
 @pytest.mark.parametrize(
-    "option", [{"concurrency": 0}, {"timeout": 0}, {"retention_days": 1}, {"workers": 2}]
+    "option",
+    [
+        {"concurrency": 0},
+        {"concurrency": "4"},
+        {"timeout": 0},
+        {"retention_days": 1},
+        {"own_connections": 0},
+        {"health_port": 0},
+        {"only_types": "Sold"},
+        {"workers": 2},
+    ],
 )
-def test_invalid_option_is_refused_by_name(option: dict[str, Any]) -> None:
+def test_invalid_option_is_refused_by_name(stub: Path, option: dict[str, Any]) -> None:
     with pytest.raises((TypeError, ValueError), match=next(iter(option))):
-        Inbox("billing", create_engine(URL)).run_worker(**option)
+        Inbox("billing", create_engine(URL)).run_worker(binary=stub, **option)
 
 
 def test_cancelled_task_lets_consign_drain(stub: Path) -> None:

@@ -1,6 +1,8 @@
 """The interface between the package and a database library."""
 
+import inspect
 import re
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
@@ -30,10 +32,14 @@ class Guard:
         self.is_used = False
         self.other_databases: set[str] = set()
         self.refusal: Exception | None = None
+        # Only the package's own drivers report when the transaction is idle.
+        self._idle_since: float | None = None
+        self._longest_idle_seconds = 0.0
 
     def check(self, sql: str) -> None:
         """Call this before each statement in the transaction. It raises for COMMIT, ROLLBACK and BEGIN."""
         self.is_used = True
+        self._end_idle()
         if found := _TRANSACTION_CONTROL.match(sql):
             self.refuse(found[1].upper())
 
@@ -53,6 +59,14 @@ class Guard:
         """Like `refuse`, with a reason of your own."""
         self.refusal = RuntimeError(reason)
         raise self.refusal
+
+    def _begin_idle(self) -> None:
+        self._idle_since = time.monotonic()
+
+    def _end_idle(self) -> None:
+        if (since := self._idle_since) is not None:
+            self._longest_idle_seconds = max(self._longest_idle_seconds, time.monotonic() - since)
+            self._idle_since = None
 
 
 class Driver(ABC, Generic[Transaction]):
@@ -114,6 +128,13 @@ class Driver(ABC, Generic[Transaction]):
         """Returns the schema of consign's tables, for a caller that names none."""
         return None
 
+    def _separate_transaction(self) -> AbstractContextManager[Transaction]:
+        """Like `transaction`, but never in a session that the application's code shares."""
+        return self.transaction()
+
+    def _release_connection(self) -> None:
+        """Gives up a connection that the thread has kept after its last transaction."""
+
     def _derive_url(self, transaction: Transaction, database: str, user: str) -> str:
         """Returns the URL with which the worker's child connects."""
         refuse("the inbox has a driver of your own")
@@ -129,6 +150,28 @@ class Driver(ABC, Generic[Transaction]):
     def _thread_scope(self) -> AbstractContextManager[object]:
         """Surrounds all pushes of one of the worker's threads."""
         return nullcontext()
+
+
+@contextmanager
+def guarding(driver: Driver[Transaction], transaction: Transaction, guard: Guard) -> Iterator[Transaction]:
+    """Surrounds the application's code, and fails after a refusal even if that code has caught it."""
+    try:
+        with driver.guard(transaction, guard) as guarded:
+            yield guarded
+    finally:
+        guard._end_idle()
+    if guard.refusal:
+        raise guard.refusal
+
+
+def require_has_run(returned: object) -> None:
+    if inspect.isawaitable(returned) or inspect.isgenerator(returned) or inspect.isasyncgen(returned):
+        if inspect.iscoroutine(returned):
+            returned.close()
+        raise TypeError(
+            f"the handler returned a {type(returned).__name__}, whose code has not run: await it, "
+            "do not yield, and use consign_outbox.sqlalchemy_asyncio.Inbox for `async def`"
+        )
 
 
 def is_write(sql: str) -> bool:

@@ -4,6 +4,8 @@ from collections.abc import Iterator
 
 # Django replaces some of MySQL's errors with its own, without a cause.
 _MYSQL_MODULES = ("MySQLdb", "asyncmy.", "django.db.", "mysql.connector.", "pymysql.")
+NO_SUCH_TABLE = ("42P01", "1049", "1146")
+DENIED = ("42501", "1044", "1142", "1143")
 _CAUSES_MAX = 16
 _MYSQL_DEADLOCK = "1213"
 _MYSQL_NO_SUCH_SAVEPOINT = "1305"

@@ -123,15 +123,33 @@ def insert_event(
     columns = {"route_key" if name == "routing_key" else name: f"%({name})s" for name in row}
     if (delay := options.get("delay")) is not None:
         row["delay"] = round(seconds_until_due(delay) * 1_000_000)
-        columns["available_at"] = (
-            "statement_timestamp() + CAST(%(delay)s AS BIGINT) * INTERVAL '1 microsecond'"
+        interval = (
+            "CAST(%(delay)s AS BIGINT) * INTERVAL '1 microsecond'"
             if on_postgres
-            else "NOW(6) + INTERVAL %(delay)s MICROSECOND"
+            else "INTERVAL %(delay)s MICROSECOND"
         )
+        columns["available_at"] = f"{_now(on_postgres)} + {interval}"
     table = outbox_table(driver, options.get("schema"))
     sql = f"INSERT INTO {table} ({', '.join(columns)}) VALUES ({', '.join(columns.values())})"
     driver.execute(transaction, sql, row)
     return str(row["event_id"])
+
+
+def cancel_event(
+    driver: Driver[Transaction], transaction: Transaction, event_id: str, schema: str | None
+) -> bool:
+    """Discards an event that only waits for its time. A relay also postpones retries and their followers."""
+    now = _now(is_postgres(driver.dialect(transaction)))
+    sql = (
+        f"UPDATE {outbox_table(driver, schema)} SET status = 'DISCARDED', last_outcome = 'discarded' "
+        "WHERE event_id = %(id)s AND status = 'NEW' AND attempts = 0 AND last_outcome IS NULL "
+        f"AND consign_delay IS NULL AND available_at > {now}"
+    )
+    return driver.execute(transaction, sql, {"id": str(event_id)}) == 1
+
+
+def _now(on_postgres: bool) -> str:
+    return "statement_timestamp()" if on_postgres else "NOW(6)"
 
 
 def _new_event_id() -> UUID:

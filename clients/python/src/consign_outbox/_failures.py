@@ -31,6 +31,7 @@ class Verdict:
     retry_after: float = 0
     # The message has used up its attempts, but others fail in the same way.
     is_shared: bool = False
+    is_first: bool = False
 
 
 class Failures:
@@ -61,7 +62,7 @@ class Failures:
             is_exhausted = attempts.count >= self.attempts_max
             if is_exhausted and keys == {key}:
                 return Verdict(is_poison=True)
-            return Verdict(retry_after=attempts.delay, is_shared=is_exhausted)
+            return Verdict(retry_after=attempts.delay, is_shared=is_exhausted, is_first=attempts.count == 1)
 
     def settle(self, event_type: str, key: str, is_applied: bool) -> None:
         """Forgets a message that will not be retried."""

@@ -18,7 +18,7 @@ from wsgiref.types import StartResponse, WSGIEnvironment
 
 from ._event import PAYLOAD_BYTES_MAX
 from ._log import log
-from ._result import Result, RetryLater
+from ._result import Answer, Result
 
 SECRET_BYTES_MIN = 24
 CLOCK_SKEW_SECONDS_MAX = 300
@@ -34,11 +34,13 @@ class Reply(NamedTuple):
     status: HTTPStatus
     text: bytes
     retry_after: float | None = None
+    answer: Answer | None = None
 
     @property
     def headers(self) -> dict[str, str]:
         later = {} if self.retry_after is None else {"Retry-After": str(math.ceil(self.retry_after))}
-        return {"Content-Type": CONTENT_TYPE, **later}
+        result = {} if self.answer is None else {"Consign-Result": self.answer.value}
+        return {"Content-Type": CONTENT_TYPE, **later, **result}
 
 
 class Endpoint:
@@ -109,15 +111,16 @@ def _event_headers(headers: Mapping[str, str]) -> dict[str, str]:
 
 
 def _reply(result: Result) -> Reply:
-    statuses = {
-        "ack": HTTPStatus.NO_CONTENT,
-        "reject": HTTPStatus.UNPROCESSABLE_ENTITY,
-        "retry": HTTPStatus.INTERNAL_SERVER_ERROR,
-    }
-    text = b"" if result.action == "ack" else result.reason.encode(errors="replace")
-    # With this header, consign does not count the attempt, so an ordinary failure must not have it.
-    is_requested = result.action == "retry" and isinstance(result.error, RetryLater)
-    return Reply(statuses[result.action], text, result.retry_after if is_requested else None)
+    if result.action == "ack":
+        return Reply(HTTPStatus.NO_CONTENT, b"")
+    text = result.reason.encode(errors="replace")
+    if result.action == "reject":
+        return Reply(HTTPStatus.UNPROCESSABLE_ENTITY, text, None, result.answer or Answer.REJECTED)
+
+    # After an ordinary failure, consign chooses the wait.
+    has_wait = result.answer in (Answer.RETRY, Answer.LATER, Answer.BUSY)
+    retry_after = result.retry_after if has_wait else None
+    return Reply(HTTPStatus.INTERNAL_SERVER_ERROR, text, retry_after, result.answer or Answer.ERROR)
 
 
 def read_body(read: Callable[[int], bytes], length: int = PAYLOAD_BYTES_MAX + 1) -> bytes:

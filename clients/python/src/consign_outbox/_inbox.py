@@ -2,30 +2,33 @@
 
 import codecs
 import hashlib
-import inspect
-import json
 import sys
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import copy_context
-from dataclasses import dataclass
+from functools import partial
 from typing import Any, Generic, Literal, NoReturn, TypedDict, TypeVar, Unpack
 
 from ._callers import Callers
-from ._driver import Driver, Guard, Transaction
+from ._driver import Driver, Guard, Transaction, guarding, require_has_run
 from ._duration import Duration, seconds
-from ._errors import database_code
 from ._event import PAYLOAD_BYTES_MAX, encode
 from ._failures import Failures
-from ._identity import KEY_CHARACTERS_MAX, Identity, fingerprint_of, with_outbox
-from ._lock_wait import LOCKED, MarkerLockedError
-from ._log import Warnings, log
-from ._markers import PUSHED_SUFFIX, Isolation, Marker, Markers, partly_applied
+from ._identity import KEY_CHARACTERS_MAX, fingerprint_of, with_outbox
+from ._job import BaseJob, Job
+from ._judge import Judge
+from ._lease import Lease
+from ._limited import LimitedPush
+from ._log import Warnings
+from ._markers import PUSHED_SUFFIX, Isolation, Marker, Markers
 from ._message import Headers, Label, Message, decode_message, handling
-from ._result import Conflict, Outcome, PartlyApplied, Reject, Result, RetryLater
+from ._registration import Delivery, HandlerOptions, Limits, Registration, TaskOptions
+from ._report import report
+from ._result import Outcome, Reject, Result
+from ._runs import KeyHeldError, Run, Runs
 from ._worker.options import Invocation, WorkerOptions, exiting_on_error, parse_command_line
 from ._worker.probe import finds_probe
-from ._worker.store import find_store
+from ._worker.store import Store, find_store
 from ._worker.supervisor import Supervisor
 
 NAME_CHARACTERS_MAX = 64 - len(PUSHED_SUFFIX)
@@ -52,36 +55,20 @@ class InboxOptions(TypedDict, total=False):
     """Acknowledges a message whose type has no handler. By default, such a message fails."""
     around: Callable[[Message], AbstractContextManager[object]]
     """Surrounds each attempt, before the inbox takes a connection, for example to select a tenant's database.
-    The handler's errors do not reach it. `once` and the test helpers do not call it."""
+    The handler's errors do not reach it. `once` and the test helpers do not call it. For a task, it also
+    surrounds each renewal of the lease, in another thread."""
+    error_messages: bool
+    """Adds an exception's message to the reason that consign stores. The message may quote the payload."""
 
 
 class UnknownTypeError(LookupError):
     """A failure and no rejection, because a producer may be deployed before the handler."""
 
 
-@dataclass(frozen=True)
-class Registration:
-    function: Callable[..., Any]
-    identity: Identity
-    parse: Callable[[bytes], object]
-    shared_key: bool
-    # The fingerprint's names, unless a payload may lack all of them.
-    expected_names: Sequence[str] | None
-    outside_transaction: bool
-
-
-@dataclass(frozen=True)
-class Delivery:
-    """A valid message."""
-
-    message: Message
-    handler: Registration
-    payload: object
-    marker: Marker
-
-
 class BaseInbox(Generic[Transaction]):
     """The asyncio inbox runs this synchronous code in a greenlet, as SQLAlchemy runs its own."""
+
+    _job_class: type[BaseJob[Any]] = Job
 
     def __init__(self, name: str, driver: Driver[Transaction], **options: Unpack[InboxOptions]) -> None:
         if unknown := options.keys() - InboxOptions.__optional_keys__:
@@ -101,111 +88,109 @@ class BaseInbox(Generic[Transaction]):
             seconds("retry_delay", options.get("retry_delay", 1)),
             seconds("retry_delay_max", options.get("retry_delay_max", 30)),
         )
+        self._judge = Judge(driver, self._markers, self._failures, options.get("error_messages", False))
+        self._runs = Runs(name, driver, self._schema, self._markers)
         self._skips_unknown_types = options.get("skip_unknown_types", False)
         self._around = options.get("around", lambda _: nullcontext())
         # The hook may select a tenant's database, which need not be that of the outbox.
         self._has_one_database = "around" not in options
         self._handlers: dict[str, Registration] = {}
 
-    def handler(
-        self,
-        event_type: str,
-        *,
-        key: str = "{event_id}",
-        fingerprint: Sequence[str] | None = None,
-        bind: Mapping[str, str] | None = None,
-        parse: Callable[[bytes], object] = json.loads,
-        shared_key: bool = False,
-        optional_fingerprint: bool = False,
-        outside_transaction: bool = False,
-    ) -> Callable[[Handler], Handler]:
-        """Registers the decorated function for one event type. It must not commit or roll back.
+    def handler(self, event_type: str, **options: Unpack[HandlerOptions]) -> Callable[[Handler], Handler]:
+        """Registers the decorated function for one event type. It must not commit or roll back."""
+        return partial(self._register, event_type, Registration(options, is_task=False))
 
-        Args:
-            key: The template of the business key, such as "order:{order_id}:paid". A name is a top-level
-                field of the payload, a name in `bind`, `event_id` or `event_type`.
-            fingerprint: The names whose values a duplicate must share. Default: the whole payload.
-            bind: JSON pointers for other names, such as {"user_id": "/user/id"}.
-            parse: Turns the body into the handler's argument. If it raises, the message is rejected.
-            shared_key: Another type has the same key on purpose, so only one of them takes effect.
-            optional_fingerprint: A payload may have none of the fingerprint's names.
-            outside_transaction: The handler works outside its transaction on purpose, such as in another
-                database. A retry repeats that work.
+    def task(self, event_type: str, **options: Unpack[TaskOptions]) -> Callable[[Handler], Handler]:
+        """Registers the decorated function as a task, which takes the payload and a `Job`.
+
+        A task runs without a transaction, so it can call another service. It may end with `job.finish()`.
         """
-        identity = Identity(key, fingerprint, bind or {})
-        expected_names = None if optional_fingerprint else fingerprint
+        return partial(self._register, event_type, Registration(options, is_task=True))
 
-        def register(function: Handler) -> Handler:
-            if event_type in self._handlers:
-                raise ValueError(f"consumer {self.name!r} already has a handler for {event_type!r}")
-            for other_type, other in self._handlers.items():
-                if identity.collides_with(other.identity) and not (shared_key or other.shared_key):
-                    raise ValueError(
-                        f"consumer {self.name!r}: {other_type!r} and {event_type!r} can have the same key "
-                        f"{key!r}, so a message of one type would hide that of the other: "
-                        "name the operation in each key, or pass shared_key=True"
-                    )
-            self._handlers[event_type] = Registration(
-                function, identity, parse, shared_key, expected_names, outside_transaction
-            )
-            return function
+    def _register(self, event_type: str, new: Registration, function: Handler) -> Handler:
+        if event_type in self._handlers:
+            raise ValueError(f"consumer {self.name!r} already has a handler for {event_type!r}")
+        for other_type, other in self._handlers.items():
+            if new.identity.collides_with(other.identity) and not (new.shared_key or other.shared_key):
+                raise ValueError(
+                    f"consumer {self.name!r}: {other_type!r} and {event_type!r} can have the same key "
+                    f"{new.key!r}, so a message of one type would hide that of the other: "
+                    "name the operation in each key, or pass shared_key=True"
+                )
 
-        return register
+        new.function = function
+        self._handlers[event_type] = new
+        return function
 
     def _handle(
-        self, message_id: Label, event_type: Label, body: bytes, headers: Headers, pushed: bool = True
+        self,
+        message_id: Label,
+        event_type: Label,
+        body: bytes,
+        headers: Headers,
+        pushed: bool = True,
+        timeout: float | None = None,
     ) -> Result:
+        """`timeout` is that of the worker, for a task without its own."""
         try:
-            message = decode_message(message_id, event_type, headers)
+            message = decode_message(message_id, event_type, headers, pushed)
         except Exception as error:
-            result = self._judge_uncounted(error, UNREADABLE)
+            message = Message(repr(message_id), repr(event_type), {})
+            result = self._judge.uncounted(error, UNREADABLE)
         else:
-            result = self._deliver_in_hook(message, body or b"", pushed)  # a Kafka tombstone's body is None
-        if result.action != "ack":
-            line = "consumer %r: %s message %.80r: %s"
-            log.warning(line, self.name, result.action, message_id, result.reason, exc_info=result.error)
+            # A Kafka tombstone's body is None.
+            result = self._deliver_in_hook(message, body or b"", pushed, timeout)
+        report(self.name, message, result)
         return result
 
-    def _deliver_in_hook(self, message: Message, body: bytes, pushed: bool) -> Result:
+    def _deliver_in_hook(self, message: Message, body: bytes, pushed: bool, timeout: float | None) -> Result:
         is_skipped = self._skips_unknown_types and message.type not in self._handlers
         try:
             with nullcontext() if is_skipped else self._around(message):
                 try:
-                    result = self._deliver(message, body, pushed)
+                    result = self._deliver(message, body, pushed, timeout)
                 except Exception as error:
-                    result = self._judge_uncounted(error, UNREADABLE)
+                    result = self._judge.uncounted(error, UNREADABLE)
         except Exception as error:
-            return self._judge_uncounted(error, "the around hook failed")
+            return self._judge.uncounted(error, "the around hook failed")
         return result
 
-    def _judge_uncounted(self, error: Exception, reason: str) -> Result:
-        """Returns the result of an error outside the transaction."""
-        if isinstance(error, Reject):
-            return _rejection(error)
-        delay = error.seconds if isinstance(error, RetryLater) else self._failures.first_delay
-        return Result(Outcome.FAILED, f"{reason} ({type(error).__name__})", error, delay)
-
-    def _deliver(self, message: Message, body: bytes, pushed: bool) -> Result:
+    def _deliver(self, message: Message, body: bytes, pushed: bool, timeout: float | None) -> Result:
         try:
             delivery = self._prepare(message, body, pushed)
         except UnknownTypeError as error:
             if self._skips_unknown_types:
                 return Result(Outcome.APPLIED, f"skipped: {error}")
             key = message.id or hashlib.sha256(body).hexdigest()
-            result = self._count(message.type, key, error, str(error), pushed)
+            result = self._judge.count(message.type, key, error, str(error), pushed)
         else:
-            key = delivery.marker.key
-            try:
-                result = Result(self._apply(delivery))
-            except (Conflict, PartlyApplied) as error:
-                result = _rejection(error)
-            except MarkerLockedError as error:
-                result = Result(Outcome.FAILED, LOCKED, error, error.seconds)
-            except Exception as error:
-                result = self._judge(delivery, error, pushed)
+            key, limits = delivery.marker.key, delivery.handler.limits
+            result = (
+                self._push_limited(delivery, limits, timeout)
+                if limits and pushed
+                else self._attempt(delivery)
+            )
+
         if result.action != "retry":
             self._failures.settle(message.type, key, is_applied=result.outcome == Outcome.APPLIED)
         return result
+
+    def _attempt(self, delivery: Delivery) -> Result:
+        """Runs a handler whose runs the inbox does not count in the database."""
+        event_type = delivery.message.type
+        if delivery.handler.is_task:
+            reason = f"{event_type!r} has a task, which `handle` cannot run: use a worker or an endpoint"
+            return Result(Outcome.FAILED, reason, retry_after=self._failures.first_delay)
+        if delivery.handler.limits:
+            self._warn(
+                f"the options attempts, backoff and on_give_up of {event_type!r} apply only in a worker or "
+                "an endpoint: for `handle`, set the inbox's attempts_max and retry_delay"
+            )
+
+        try:
+            return Result(self._apply(delivery))
+        except Exception as error:
+            return self._judge.attempt(delivery, error)
 
     def _prepare(self, message: Message, body: bytes, pushed: bool) -> Delivery:
         handler = self._handlers.get(message.type)
@@ -236,12 +221,62 @@ class BaseInbox(Generic[Transaction]):
         marker = Marker(name, key, message.id, fingerprint, pushed, is_from_queue, own_id)
         return Delivery(message, handler, payload, marker)
 
+    def _push_limited(self, delivery: Delivery, limits: Limits, timeout: float | None) -> Result:
+        def call_back(transaction: Transaction, error: Exception) -> None:
+            assert limits.on_give_up
+            with handling(delivery.message):
+                self._run(transaction, Guard(), limits.on_give_up, delivery.payload, error)
+
+        run_task = partial(self._run_task, timeout=delivery.handler.timeout_seconds or timeout)
+        work = run_task if delivery.handler.is_task else self._run_limited_handler
+        push = LimitedPush(
+            self.name, delivery, limits, self._runs, self._markers, self._judge, work, call_back
+        )
+        return push.deliver()
+
+    def _run_limited_handler(self, delivery: Delivery, run: Run) -> Result:
+        """A handler renews no lease, because that would need a second connection."""
+
+        def work(transaction: Transaction) -> None:
+            if not self._runs.take(transaction, run):
+                raise KeyHeldError
+            self._run_handler(transaction, delivery)
+
+        return Result(
+            Outcome.APPLIED if self._markers.apply(delivery.marker, work, None) else Outcome.DUPLICATE
+        )
+
+    def _run_task(self, delivery: Delivery, run: Run, timeout: float | None) -> Result:
+        @contextmanager
+        def open_finish() -> Iterator[Transaction]:
+            with self._markers.applying(delivery.marker, None) as transaction:
+                self._runs.delete(transaction, run.key)
+                with guarding(self._driver, transaction, delivery.guard) as guarded:
+                    yield guarded
+
+        def renew() -> bool | None:
+            try:
+                with self._driver._thread_scope(), self._around(delivery.message):
+                    return job._call_from_thread(lambda: self._runs.renew(run))
+            except Exception as error:
+                reason = f"cannot renew the task's lease ({self._judge.describe(error)})"
+                report(self.name, delivery.message, Result(Outcome.FAILED, reason, is_notable=False))
+            return None
+
+        self._driver._release_connection()
+        job = self._job_class(self.name, delivery, open_finish)
+        outcome, late_error = job._run(Lease(renew, job._signal_stop, timeout, run.began_at))
+        if late_error is None:
+            return Result(outcome)
+        reason = f"the task failed after its finish had committed ({self._judge.describe(late_error)})"
+        return Result(outcome, reason, late_error)
+
     def _apply(self, delivery: Delivery, within: Transaction | None = None) -> Outcome:
         has_run = self._markers.apply(delivery.marker, lambda each: self._run_handler(each, delivery), within)
         return Outcome.APPLIED if has_run else Outcome.DUPLICATE
 
     def _run_handler(self, transaction: Transaction, delivery: Delivery) -> None:
-        guard, handler = Guard(), delivery.handler
+        guard, handler = delivery.guard, delivery.handler
         subject = f"the handler for {delivery.message.type!r}"
         try:
             with handling(delivery.message):
@@ -255,61 +290,19 @@ class BaseInbox(Generic[Transaction]):
                 )
         if not (guard.is_used or guard.other_databases or handler.outside_transaction):
             self._warn(
-                f"{subject} did not use its transaction. A change through another session or connection does "
-                "not commit with the marker: use the inbox's, or pass outside_transaction=True"
+                f"{subject} did not use its transaction. If it calls another service, register it with "
+                "inbox.task. A change through another session or connection does not commit with the marker: "
+                "use the inbox's, or pass outside_transaction=True"
             )
 
     def _run(
         self, transaction: Transaction, guard: Guard, function: Callable[..., object], *arguments: object
     ) -> None:
-        with self._driver.guard(transaction, guard) as guarded:
-            returned = self._call(function, guarded, *arguments)
-            if inspect.isawaitable(returned) or inspect.isgenerator(returned) or inspect.isasyncgen(returned):
-                if inspect.iscoroutine(returned):
-                    returned.close()
-                raise TypeError(
-                    f"the handler returned a {type(returned).__name__}, whose code has not run: await it, "
-                    "do not yield, and use consign_outbox.sqlalchemy_asyncio.Inbox for `async def`"
-                )
-        if guard.refusal:
-            raise guard.refusal
+        with guarding(self._driver, transaction, guard) as guarded:
+            require_has_run(self._call(function, guarded, *arguments))
 
     def _call(self, function: Callable[..., Any], transaction: Transaction, *arguments: object) -> object:
         return function(transaction, *arguments)
-
-    def _judge(self, delivery: Delivery, error: Exception, pushed: bool) -> Result:
-        state = self._markers.probe(delivery.marker)
-        if state == "partial":
-            return Result(Outcome.REJECTED, str(partly_applied()), error)
-        if isinstance(error, Reject):
-            return _rejection(error)
-        if isinstance(error, RetryLater):
-            return Result(Outcome.FAILED, "the handler asked for a later retry", error, error.seconds)
-        # An error's text may quote the payload.
-        code = database_code(error)
-        detail = f"{type(error).__name__}, error {code}" if code else type(error).__name__
-        if state == "absent":
-            reason = f"the attempt failed ({detail})"
-            return self._count(delivery.message.type, delivery.marker.key, error, reason, pushed)
-        if state == "final":  # such as after a COMMIT whose reply was lost
-            reason = f"the attempt failed, but its key has been applied ({detail})"
-        else:
-            reason = f"the database is failing ({detail})"
-        return Result(Outcome.FAILED, reason, error, self._failures.first_delay)
-
-    def _count(self, event_type: str, key: str, error: Exception, reason: str, pushed: bool) -> Result:
-        if pushed:  # consign counts the attempts
-            return Result(Outcome.FAILED, reason, error)
-        verdict = self._failures.record(event_type, key, error)
-        if verdict.is_poison:
-            return Result(
-                Outcome.REJECTED, f"gave up after {self._failures.attempts_max} attempts: {reason}", error
-            )
-        if verdict.is_shared:
-            reason += (
-                f"; the failure is shared with other messages of {event_type!r:.80}, so the message waits"
-            )
-        return Result(Outcome.FAILED, reason, error, verdict.retry_after)
 
     def _once(
         self,
@@ -337,8 +330,10 @@ class BaseInbox(Generic[Transaction]):
         marker = Marker(self.name, key, event_id, fingerprint)
         return self._markers.apply(marker, lambda each: self._run(each, Guard(), work), within)
 
-    def _create_supervisor(self, invocation: Invocation) -> Supervisor:
-        return Supervisor(self.name, invocation, find_store(self._driver, self._schema, invocation))
+    def _find_store(self, invocation: Invocation) -> Store:
+        store = find_store(self._driver, self._schema, invocation)
+        self._driver._release_connection()  # only the handlers' threads need a connection from now on
+        return store
 
     def _warn(self, text: str) -> None:
         self._warnings.warn(f"consumer {self.name!r}: {text}")
@@ -368,23 +363,23 @@ class SyncInbox(BaseInbox[Transaction]):
         return copy_context().run(super()._handle, *arguments, **options)
 
     def _invoke(self, invocation: Invocation) -> None:
-        supervisor = self._create_supervisor(invocation)
         push_scope = self._driver._push_scope()
 
-        def handle(message_id: str, event_type: str, body: bytes, headers: Headers) -> Result:
+        def handle(*message: Any, timeout: float) -> Result:
             with push_scope():
-                return self._handle(message_id, event_type, body, headers)
+                return self._handle(*message, timeout=timeout)
 
         def finds(value: str) -> bool:
             with push_scope():
                 return finds_probe(self._driver, self._schema, value)
 
-        with supervisor.catching_signals():
-            supervisor.run(handle, finds if self._has_one_database else None, self._driver._thread_scope)
-
-
-def _rejection(error: Reject) -> Result:
-    return Result(Outcome.CONFLICT if isinstance(error, Conflict) else Outcome.REJECTED, str(error), error)
+        supervisor = Supervisor(self.name, self._handlers, invocation)
+        with supervisor.serving_health():
+            store = self._find_store(invocation)
+            with supervisor.catching_signals():
+                supervisor.run(
+                    store, handle, finds if self._has_one_database else None, self._driver._thread_scope
+                )
 
 
 def _is_valid_id(message_id: str) -> bool:

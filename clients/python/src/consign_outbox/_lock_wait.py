@@ -12,9 +12,6 @@ from ._result import RetryLater
 
 # PostgreSQL's lock_not_available, and MySQL's ER_LOCK_WAIT_TIMEOUT.
 LOCK_TIMEOUTS = ("55P03", "1205")
-# `consign status` recognizes the text before the colon.
-LOCKED = "the marker is locked: an earlier attempt may still be running"
-_RETRY_SECONDS = 15
 
 # WHERE sets the limit before the row is inserted, and RETURNING restores the application's value afterwards.
 # If no row is inserted, the handler does not run, and the limit ends with the transaction.
@@ -26,9 +23,21 @@ LIMITED_POSTGRES_INSERT = """WITH usual AS MATERIALIZED (SELECT current_setting(
     RETURNING set_config('lock_timeout', (SELECT timeout FROM usual), true)"""
 
 
-class MarkerLockedError(RetryLater):
+class BusyError(RetryLater):
+    """Nothing has run, because another attempt has the key."""
+
+    def __init__(self, reason: str, retry_seconds: float) -> None:
+        super().__init__(retry_seconds)
+        self.reason = reason
+
+    def __str__(self) -> str:
+        return self.reason
+
+
+class MarkerLockedError(BusyError):
     def __init__(self) -> None:
-        super().__init__(_RETRY_SECONDS)
+        # `consign status` recognizes the text before the colon.
+        super().__init__("the marker is locked: an earlier attempt may still be running", 15)
 
 
 @contextmanager

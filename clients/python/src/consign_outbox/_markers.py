@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Generic, Literal, get_args
 
 from ._driver import Driver, Transaction, is_postgres
-from ._errors import database_code, find_hidden_deadlock
+from ._errors import DENIED, database_code, find_hidden_deadlock
 from ._event import qualify
 from ._identity import KEY_CHARACTERS_MAX, is_same_operation
 from ._lock_wait import LIMITED_POSTGRES_INSERT, LOCK_TIMEOUTS, MarkerLockedError, limiting_mysql_wait
@@ -23,7 +23,6 @@ from ._result import Conflict, PartlyApplied
 PROVISIONAL = "partial:"
 PUSHED_SUFFIX = ":pushed"
 _TABLE = "consumed_operation"
-_DENIED = ("42501", "1142", "1143")
 _WHERE = "WHERE consumer_name = %(name)s AND business_key = %(key)s"
 
 Isolation = Literal["read committed", "repeatable read", "serializable"]
@@ -59,6 +58,11 @@ class BrokenTransactionError(Exception):
         super().__init__(
             "the transaction ended inside the handler: do not roll back or hide a database error"
         )
+
+
+class AlreadyApplied(Exception):
+    def __init__(self) -> None:
+        super().__init__("the business key has already been applied, so this transaction is skipped")
 
 
 class Undo(Exception):
@@ -119,15 +123,25 @@ class Markers(Generic[Transaction]):
     def _apply(
         self, marker: Marker, work: Callable[[Transaction], object], within: Transaction | None
     ) -> bool:
+        try:
+            with self.applying(marker, within) as transaction:
+                work(transaction)
+        except AlreadyApplied:
+            return False
+        return True
+
+    @contextmanager
+    def applying(self, marker: Marker, within: Transaction | None) -> Iterator[Transaction]:
+        """Commits the block with the marker. For a duplicate, raises `AlreadyApplied` before the block."""
         other: list[str | None] = []
         if marker.is_from_queue:
             # On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
-            with self._begin(within) as transaction:
+            with self.begin(within) as transaction:
                 other = self._read_other(transaction, marker, locks=False)
 
         insert_error = None
         try:
-            with self._begin(within) as transaction:
+            with self.begin(within) as transaction:
                 is_provisional = self._check_privilege(transaction)
                 first = PROVISIONAL + secrets.token_hex(28) if is_provisional else marker.fingerprint
                 try:
@@ -141,10 +155,11 @@ class Markers(Generic[Transaction]):
                 if other:
                     _check_duplicate(marker, other[0])
                 else:
-                    work(transaction)
+                    yield transaction
                 # A duplicate keeps this marker too, because consign's verification looks for it.
                 self._complete(transaction, marker, first)
-            return not other
+            if not other:
+                return
         except Exception as error:
             # If the rollback to the savepoint has failed too, as after a deadlock, `within` is lost.
             if error is not insert_error:
@@ -152,27 +167,39 @@ class Markers(Generic[Transaction]):
             if marker.is_pushed and database_code(error) in LOCK_TIMEOUTS:
                 raise MarkerLockedError from error
             # Libraries hide or change error codes, so only the marker itself proves a duplicate.
-            with self._begin(within) as transaction:
+            with self.begin(within) as transaction:
                 stored = self._read(transaction, marker, is_joined=within is not None)
             if not stored:
                 raise
+        else:
+            raise AlreadyApplied
         _check_duplicate(marker, stored[0])
-        return False
+        raise AlreadyApplied
+
+    def exists(self, transaction: Transaction, marker: Marker) -> bool:
+        """Returns whether `apply` would find the key under either name. This takes no lock."""
+        return bool(
+            self._read(transaction, marker, is_joined=False)
+            or self._read_other(transaction, marker, locks=False)
+        )
 
     def probe(self, marker: Marker) -> Literal["absent", "partial", "final", "database failing"]:
         """Returns the marker's state after a failed attempt, and tests whether the database takes writes."""
         try:
+            # This never commits, because a scoped session may have the changes of a failed task.
             with suppress(Undo), self._driver.transaction() as transaction:
-                if stored := self._read(transaction, marker, is_joined=False):
-                    return "partial" if is_partial(stored[0]) else "final"
-                self._insert(transaction, Marker(marker.name, f"probe:{secrets.token_hex(16)}"), None)
+                if not (stored := self._read(transaction, marker, is_joined=False)):
+                    self._insert(transaction, Marker(marker.name, f"probe:{secrets.token_hex(16)}"), None)
                 raise Undo
         except Exception:
             return "database failing"
-        return "absent"
+        if not stored:
+            return "absent"
+        return "partial" if is_partial(stored[0]) else "final"
 
     @contextmanager
-    def _begin(self, within: Transaction | None) -> Iterator[Transaction]:
+    def begin(self, within: Transaction | None) -> Iterator[Transaction]:
+        """Opens a savepoint of `within`, or else a transaction with the inbox's isolation level."""
         if within is not None:
             is_postgres(self._driver.dialect(within))
             with self._driver.savepoint(within):
@@ -193,7 +220,7 @@ class Markers(Generic[Transaction]):
                     )
                 self._may_update = True
             except Exception as error:
-                if database_code(error) not in _DENIED:
+                if database_code(error) not in DENIED:
                     raise
                 self._may_update = False
                 self._warnings.warn(

@@ -1,5 +1,6 @@
 """What a handler can know about its message, besides the payload."""
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -21,6 +22,9 @@ class Message:
     type: str
     headers: Mapping[str, str]
     """The names are in lower case. A pushed message has those of its event, and none of its HTTP request."""
+    attempt: int | None = None
+    """The number of this run in a task or a limited handler, and otherwise consign's attempt. Both count from
+    1. It is None in `handle`."""
 
 
 _current: ContextVar[Message] = ContextVar("consign_outbox.message")
@@ -43,13 +47,15 @@ def handling(message: Message) -> Iterator[None]:
         _current.reset(token)
 
 
-def decode_message(message_id: Label, event_type: Label, headers: Headers) -> Message:
+def decode_message(message_id: Label, event_type: Label, headers: Headers, pushed: bool = False) -> Message:
     texts = {
         _as_text(name).lower(): _as_text(value)
         for name, value in dict(headers or ()).items()
         if value is not None
     }
-    return Message(_decode(message_id) or None, _decode(event_type), texts)
+    stated = texts.get("consign-attempt", "") if pushed else ""
+    attempt = int(stated) if re.fullmatch("[0-9]{1,18}", stated) else None
+    return Message(_decode(message_id) or None, _decode(event_type), texts, attempt)
 
 
 def _as_text(value: object) -> str:

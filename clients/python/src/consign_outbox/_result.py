@@ -1,6 +1,6 @@
 """What a delivery can end in."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Literal
 
@@ -27,6 +27,24 @@ class RetryLater(Exception):
         self.seconds = seconds("the delay", delay)
 
 
+class RunFailed(Exception):
+    """The error of a run that raised none itself, as after a crash, a timeout or a lost lease."""
+
+
+class Answer(StrEnum):
+    """The values of the header Consign-Result, which tell the relay what a failed push means."""
+
+    ERROR = "error"
+    RETRY = "retry"
+    """A run of a limited type has failed. The relay waits as asked, and makes no dead letter."""
+    LATER = "later"
+    BUSY = "busy"
+    UNAVAILABLE = "unavailable"
+    REJECTED = "rejected"
+    GIVEN_UP = "given-up"
+    """The give-up callback has committed, so the dead letter does not block its aggregate."""
+
+
 class Outcome(StrEnum):
     APPLIED = "applied"
     """The handler's transaction committed, or `skip_unknown_types` skipped the message."""
@@ -44,10 +62,14 @@ class Outcome(StrEnum):
 class Result:
     outcome: Outcome
     reason: str = ""
-    """Why the message was not applied. The package puts no payload content into it."""
+    """Why the message was not applied. It quotes no payload, unless the inbox has `error_messages`."""
     error: Exception | None = None
     retry_after: float = 0
     """The seconds to wait before the next attempt, if the action is "retry"."""
+    answer: Answer | None = field(default=None, repr=False, compare=False)
+    """For the package: the answer to a push, if it is not an ordinary error or rejection."""
+    is_notable: bool | None = field(default=None, repr=False, compare=False)
+    """For the package: whether to log an error, if the message's own attempt does not decide that."""
 
     @property
     def action(self) -> Literal["ack", "retry", "reject"]:

@@ -45,6 +45,15 @@ class SessionDriver(Driver[Session]):
             yield session
 
     @contextmanager
+    def _separate_transaction(self) -> Iterator[Session]:
+        if isinstance(self.sessions, scoped_session):
+            with self.sessions.session_factory() as session, session.begin():
+                yield session
+        else:
+            with self.transaction() as session:
+                yield session
+
+    @contextmanager
     def _transaction_of(self, session: Session, closes: bool) -> Iterator[None]:
         # An earlier query of the request, such as in Flask's `before_request`, has begun a transaction.
         begun = session.get_transaction()
@@ -108,10 +117,12 @@ class SessionDriver(Driver[Session]):
         with ExitStack() as listeners:
             listen(connection, "commit", commit)
             listen(connection, "before_cursor_execute", before_statement)
+            listen(connection, "after_cursor_execute", lambda *_: guard._begin_idle())
             listen(transaction, "before_commit", before_commit)
             listen(transaction, "after_begin", after_begin)
             if self.registered:
                 listeners.enter_context(refusing_other_sessions(transaction, self.registered, guard))
+            guard._begin_idle()
             yield transaction
             if not guard.refusal:
                 transaction.flush()

@@ -5,11 +5,11 @@ from collections.abc import Callable, Mapping
 from typing import Unpack
 
 from ._driver import Driver, Guard, Rows, Transaction, Values
-from ._event import EventOptions, insert_event
+from ._event import EventOptions, cancel_event, insert_event
 from ._http import AsgiApp, WsgiApp
 from ._inbox import SyncInbox
 
-__all__ = ["Driver", "Guard", "Inbox", "Rows", "Values", "emit"]
+__all__ = ["Driver", "Guard", "Inbox", "Rows", "Values", "cancel", "emit"]
 
 
 def emit(
@@ -21,6 +21,16 @@ def emit(
 ) -> str:
     """Writes an event with a JSON payload in the transaction, and returns the event's id."""
     return insert_event(driver, transaction, event_type, payload, options)
+
+
+def cancel(
+    driver: Driver[Transaction], transaction: Transaction, event_id: str, *, schema: str | None = None
+) -> bool:
+    """Cancels a scheduled event in the transaction.
+
+    Returns false if that is too late, because the event is due or has been tried, or if the id is unknown.
+    """
+    return cancel_event(driver, transaction, event_id, schema)
 
 
 class Inbox(SyncInbox[Transaction]):

@@ -12,11 +12,11 @@ from psycopg.sql import Composable
 from . import driver
 from ._driver import Driver, Guard, Rows, Values
 from ._errors import unsupported
-from ._event import EventOptions, insert_event
+from ._event import EventOptions, cancel_event, insert_event
 from ._inbox import InboxOptions
 from ._worker.url import libpq_url
 
-__all__ = ["Inbox", "emit"]
+__all__ = ["Inbox", "cancel", "emit"]
 
 Connect = Callable[[], AbstractContextManager[Connection[Any]]]
 
@@ -27,6 +27,15 @@ def emit(
     """Writes an event with a JSON payload in the connection's open transaction, and returns its id."""
     _require_transaction(connection)
     return insert_event(_STATEMENTS, connection, event_type, payload, options)
+
+
+def cancel(connection: Connection[Any], event_id: str, *, schema: str | None = None) -> bool:
+    """Cancels a scheduled event in the connection's open transaction.
+
+    Returns false if that is too late, because the event is due or has been tried, or if the id is unknown.
+    """
+    _require_transaction(connection)
+    return cancel_event(_STATEMENTS, connection, event_id, schema)
 
 
 class Inbox(driver.Inbox[Connection[Any]]):
@@ -82,13 +91,16 @@ class _PsycopgDriver(Driver[Connection[Any]]):
         class GuardedCursor(factory):  # type: ignore[valid-type, misc]
             def execute(self, query: object, *arguments: object, **options: object) -> object:
                 guarded._check(query)
-                return super().execute(query, *arguments, **options)
+                cursor = super().execute(query, *arguments, **options)
+                guard._begin_idle()
+                return cursor
 
             def executemany(self, query: object, *arguments: object, **options: object) -> object:
                 guarded._check(query)
                 return super().executemany(query, *arguments, **options)
 
         transaction.cursor_factory = GuardedCursor
+        guard._begin_idle()
         try:
             yield cast(Connection[Any], guarded)
         except Rollback:  # psycopg would swallow it at the end of the transaction's block

@@ -9,11 +9,11 @@ from sqlalchemy.orm import Session, scoped_session, sessionmaker
 from . import driver
 from ._driver import is_postgres
 from ._errors import unsupported
-from ._event import EventOptions, insert_event
+from ._event import EventOptions, cancel_event, insert_event
 from ._inbox import InboxOptions
 from ._sessions import SessionDriver, expect_commit, resolve
 
-__all__ = ["Inbox", "emit"]
+__all__ = ["Inbox", "cancel", "emit"]
 
 # Runs statements in the caller's transaction, and never opens one.
 _STATEMENTS = SessionDriver(Session)
@@ -36,6 +36,20 @@ def emit(
     event_id = insert_event(_STATEMENTS, cast(Session, db), event_type, payload, options)
     expect_commit(db, f"the event {event_id} ({event_type})")
     return event_id
+
+
+def cancel(
+    db: Session | scoped_session[Any] | Connection, event_id: str, *, schema: str | None = None
+) -> bool:
+    """Cancels a scheduled event in the transaction of `db`, which the caller commits.
+
+    Returns false if that is too late, because the event is due or has been tried, or if the id is unknown.
+    """
+    db = resolve(db)
+    is_cancelled = cancel_event(_STATEMENTS, cast(Session, db), event_id, schema)
+    if is_cancelled:
+        expect_commit(db, f"the cancellation of the event {event_id}")
+    return is_cancelled
 
 
 class Inbox(driver.Inbox[Session]):

@@ -2,7 +2,6 @@
 
 import asyncio
 import functools
-import inspect
 import sys
 import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator, Mapping, Sequence
@@ -22,22 +21,22 @@ from sqlalchemy.ext.asyncio import (
 from sqlalchemy.orm import Session
 
 from . import sqlalchemy as sync
+from ._async_job import AsyncJob, await_coroutine
 from ._driver import is_postgres
 from ._errors import unsupported
 from ._event import EventOptions
 from ._http import AsgiApp
 from ._inbox import BaseInbox, InboxOptions
-from ._message import Headers, Label
+from ._message import Headers, Label, decode_message
 from ._result import Result
 from ._sessions import SessionDriver, expect_commit
 from ._worker.options import Invocation, WorkerError, WorkerOptions, exiting_on_error, parse_command_line
 from ._worker.probe import finds_probe
 from ._worker.server import report_interruption
+from ._worker.store import Store
+from ._worker.supervisor import Supervisor
 
-__all__ = ["Inbox", "emit"]
-
-# SQLAlchemy 2.1 has renamed this function.
-_await = util.await_ if hasattr(util, "await_") else util.await_only
+__all__ = ["AsyncJob", "Inbox", "cancel", "emit"]
 
 
 async def emit(
@@ -54,12 +53,28 @@ async def emit(
     return await target.run_sync(sync.emit, event_type, payload, **options)
 
 
+async def cancel(
+    db: AsyncSession | async_scoped_session[Any] | AsyncConnection,
+    event_id: str,
+    *,
+    schema: str | None = None,
+) -> bool:
+    """Cancels a scheduled event in the transaction of `db`, which the caller commits.
+
+    Returns false if that is too late, because the event is due or has been tried, or if the id is unknown.
+    """
+    target = db if isinstance(db, AsyncConnection) else _resolve(db)
+    return await target.run_sync(sync.cancel, event_id, schema=schema)
+
+
 class Inbox(BaseInbox[Session]):
     """An idempotent consumer, whose handlers are coroutines that take an `AsyncSession` and the payload.
 
     `name` is that of the `[[consumer]]` in consign's config. With an `async_scoped_session`, handlers run in
     its current session. Any other function must return a new session.
     """
+
+    _job_class = AsyncJob
 
     def __init__(
         self, name: str, sessions: AsyncEngine | Callable[[], AsyncSession], **options: Unpack[InboxOptions]
@@ -135,18 +150,24 @@ class Inbox(BaseInbox[Session]):
                     await engine.dispose()
 
     async def _invoke(self, invocation: Invocation) -> None:
-        supervisor = await util.greenlet_spawn(self._create_supervisor, invocation)
+        supervisor = Supervisor(self.name, self._handlers, invocation)
+        with supervisor.serving_health():
+            await self._supervise(supervisor, await util.greenlet_spawn(self._find_store, invocation))
+
+    async def _supervise(self, supervisor: Supervisor, store: Store) -> None:
         loop = asyncio.get_running_loop()
 
-        def handle(*message: Any) -> Result:
-            return asyncio.run_coroutine_threadsafe(self._handle_push(*message), loop).result()
+        def handle(*message: Any, timeout: float) -> Result:
+            return asyncio.run_coroutine_threadsafe(
+                self._handle_push(*message, timeout=timeout), loop
+            ).result()
 
         def finds(value: str) -> bool:
             return asyncio.run_coroutine_threadsafe(self._finds_probe(value), loop).result()
 
         with supervisor.catching_signals():
             running = loop.run_in_executor(
-                None, supervisor.run, handle, finds if self._has_one_database else None
+                None, supervisor.run, store, handle, finds if self._has_one_database else None
             )
             try:
                 await asyncio.shield(running)
@@ -156,11 +177,11 @@ class Inbox(BaseInbox[Session]):
                     with suppress(asyncio.CancelledError, WorkerError):
                         await asyncio.shield(running)
 
-    async def _handle_push(self, *message: Any) -> Result:
+    async def _handle_push(self, *message: Any, timeout: float) -> Result:
         try:
-            return await util.greenlet_spawn(self._handle, *message)
+            return await util.greenlet_spawn(self._handle, *message, timeout=timeout)
         except SystemExit as error:  # it would stop the event loop, and every other handler with it
-            return report_interruption(message[0], error)
+            return report_interruption(decode_message(message[0], message[1], message[3]), error)
         finally:
             await self._remove_session()
 
@@ -175,10 +196,7 @@ class Inbox(BaseInbox[Session]):
             await self._sessions.remove()
 
     def _call(self, function: Callable[..., Any], transaction: Session, *arguments: object) -> object:
-        returned = function(async_session(transaction), *arguments)
-        if not inspect.isawaitable(returned):
-            raise TypeError("the handler of an asyncio inbox must be a coroutine function: write `async def`")
-        return _await(returned)
+        return await_coroutine(function(async_session(transaction), *arguments))
 
 
 class _AsyncDriver(SessionDriver):
@@ -194,6 +212,15 @@ class _AsyncDriver(SessionDriver):
         session = _resolve(self._async_sessions())
         is_scoped = isinstance(self._async_sessions, async_scoped_session)
         with self._transaction_of(session.sync_session, closes=not is_scoped):
+            yield session.sync_session
+
+    @contextmanager
+    def _separate_transaction(self) -> Iterator[Session]:
+        sessions = self._async_sessions
+        session = _resolve(
+            sessions.session_factory() if isinstance(sessions, async_scoped_session) else sessions()
+        )
+        with self._transaction_of(session.sync_session, closes=True):
             yield session.sync_session
 
     def current(self) -> Session | None:

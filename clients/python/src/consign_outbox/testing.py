@@ -8,15 +8,17 @@ import json
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
-from ._driver import Driver, is_postgres
+from ._driver import Driver, guarding, is_postgres
 from ._errors import unsupported
 from ._event import encode, outbox_table
 from ._inbox import BaseInbox, SyncInbox
 from ._markers import Undo
 from ._message import Headers, decode_message
+from ._registration import Delivery
 from ._result import Outcome
 
 if TYPE_CHECKING:
@@ -33,7 +35,7 @@ def deliver(
     """Delivers a new message twice, as a broker may, and returns the first outcome: applied or duplicate.
 
     Raises the handler's exception, the error of a deferred constraint, or `Reject` for an invalid message
-    or a conflict.
+    or a conflict. A task runs as its first attempt, without a lease or a timeout, and finishes in `db`.
     """
     __tracebackhide__ = True
     if not _is_instance(inbox, "consign_outbox.sqlalchemy", "Inbox"):
@@ -62,11 +64,12 @@ async def deliver_async(
 
 def _deliver(db: Any, inbox: BaseInbox[Any], event_type: str, payload: object, headers: Headers) -> Outcome:
     __tracebackhide__ = True
-    message, body = decode_message(str(uuid4()), event_type, headers), encode(payload).encode()
+    message = replace(decode_message(str(uuid4()), event_type, headers), attempt=1)
+    body = encode(payload).encode()
     driver = inbox._driver
     on_postgres = is_postgres(driver.dialect(db))
     with driver.savepoint(db):
-        first, second = (inbox._apply(inbox._prepare(message, body, pushed=False), db) for _ in range(2))
+        first, second = (_apply(db, inbox, inbox._prepare(message, body, pushed=False)) for _ in range(2))
         if on_postgres:
             # The rollback defers the constraints again, for the rest of the test.
             with suppress(Undo), driver.savepoint(db):
@@ -75,6 +78,26 @@ def _deliver(db: Any, inbox: BaseInbox[Any], event_type: str, payload: object, h
     if second != Outcome.DUPLICATE:
         raise AssertionError(f"the second delivery was not a duplicate, but {second}")
     return first
+
+
+def _apply(db: Any, inbox: BaseInbox[Any], delivery: Delivery) -> Outcome:
+    __tracebackhide__ = True
+    # For a task's key that has a marker, this only tells a duplicate from a conflict.
+    if not delivery.handler.is_task or inbox._markers.exists(db, delivery.marker):
+        return inbox._apply(delivery, db)
+
+    @contextmanager
+    def open_finish() -> Iterator[Any]:
+        with (
+            inbox._markers.applying(delivery.marker, db) as transaction,
+            guarding(inbox._driver, transaction, delivery.guard) as guarded,
+        ):
+            yield guarded
+
+    outcome, late_error = inbox._job_class(inbox.name, delivery, open_finish)._run()
+    if late_error:
+        raise late_error
+    return outcome
 
 
 @contextmanager

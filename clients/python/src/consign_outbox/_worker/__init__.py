@@ -2,8 +2,9 @@
 
 - `options`: the options, the command line and the error.
 - `store`: finds the database that the inbox uses, and `url` writes that database's URL.
-- `config`: the derived consign.toml.
+- `config`: asks the binary for the consign.toml.
 - `server`: receives the child's pushes, and `handlers` limits those whose earlier handlers are stuck.
+- `health`: the health port.
 - `child`: finds and starts the binary.
 - `supervisor`: puts these parts together, and reacts to signals.
 """

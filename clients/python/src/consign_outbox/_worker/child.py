@@ -1,7 +1,6 @@
 """Finds the consign binary, and starts it with the derived config."""
 
 import importlib.metadata
-import json
 import os
 import shutil
 import subprocess
@@ -12,12 +11,12 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from .config import KEY_FILE, URL_VARIABLE
 from .options import WorkerError
 
 COMMAND_PACKAGE = "consign-outbox-cli"
-# The first release with `run --probe`.
-VERSION_MIN = (0, 2)
+# The config from `consign worker-config` names this file and this variable.
+KEY_FILE = "webhook.key"
+URL_VARIABLE = "DATABASE_URL"
 
 
 @dataclass(frozen=True)
@@ -72,19 +71,7 @@ def find_binary(given: str | os.PathLike[str] | None) -> str:
         raise WorkerError(
             f"cannot find the consign binary: install the package {COMMAND_PACKAGE}, or put it on the PATH"
         )
-
-    try:
-        answer = subprocess.run([binary, "version", "--json"], stdin=subprocess.DEVNULL, capture_output=True)
-    except OSError as error:
-        raise WorkerError(f"cannot run the consign binary {binary}: {error.strerror}") from error
-    with suppress(ValueError, LookupError, TypeError):
-        major, minor, _ = str(json.loads(answer.stdout)["version"]).split(".", 2)
-        if (int(major), int(minor)) >= VERSION_MIN:
-            return binary
-    raise WorkerError(
-        f"the consign binary {binary} is too old for the worker, or is another program: "
-        "install the release of consign that this package belongs to"
-    )
+    return binary
 
 
 def _find_packaged() -> str | None:

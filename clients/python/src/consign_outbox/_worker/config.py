@@ -1,50 +1,75 @@
-"""The worker's consign.toml, which follows that of `consign init --push-to`."""
+"""Asks the binary for the worker's consign.toml. The binary has all defaults, ranges and formulas."""
 
 import json
-import math
+import subprocess
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
 
-from .options import Invocation
+from .._duration import seconds
+from .._registration import Registration
+from .options import Invocation, WorkerError
 from .store import Store
 
-KEY_FILE = "webhook.key"
-URL_VARIABLE = "DATABASE_URL"
 EXAMPLE_ENDPOINT = "http://127.0.0.1:8000/"
-# consign renews the lease while a handler runs, so this is only how long a killed worker's events wait.
-_LEASE_SECONDS = 20
-# consign's default has the same distance from its default timeout.
-_DRAIN_MARGIN_SECONDS = 5
 
 
-def write_config(name: str, invocation: Invocation, store: Store, endpoint: str) -> str:
+@dataclass(frozen=True)
+class Config:
+    text: str
     """The text has no secret. The database's URL is in a variable, and the signing key in a file."""
+    concurrency: int
+    timeout_seconds: float
+
+
+def describe_worker(
+    name: str, handlers: Mapping[str, Registration], invocation: Invocation, store: Store
+) -> dict[str, object]:
+    """Returns the input of `consign worker-config`, without the endpoint."""
     options = invocation.options
-    # Without the option, consign chooses ordered mode, and refuses a table that lacks its index.
-    stated = options.get("ordered")
-    ordered = stated is None or bool(stated)
-    timeout = math.ceil(invocation.timeout_seconds)
-    sections: dict[str, dict[str, object]] = {
-        "[store]": {"url": f"${{{URL_VARIABLE}}}", "schema": store.schema, "time_zone": store.time_zone},
-        "[[outbox]]": {"table": "outbox_event", "retention_days": options.get("retention_days")},
-        "[relay]": {
-            "mode": None if stated is None else "ordered" if ordered else "competing",
-            "sweep_delay_seconds": None if ordered else 0,
-            "publish_deadline_seconds": timeout,
-            "lease_seconds": _LEASE_SECONDS,
-            "drain_seconds": timeout + _DRAIN_MARGIN_SECONDS,
-        },
-        "[[consumer]]": {
-            "name": name,
-            "push_to": endpoint,
-            "concurrency": invocation.concurrency,
-            "signing_files": [KEY_FILE],
-        },
+    timeout, ordered = options.get("timeout"), options.get("ordered")
+    types = {
+        event_type: _without_unset({"timeout_seconds": handler.timeout_seconds, "is_task": handler.is_task})
+        for event_type, handler in handlers.items()
+        if handler.is_task or handler.timeout_seconds
     }
-    return "\n".join(_write_section(header, keys) for header, keys in sections.items())
+
+    values: dict[str, object] = {
+        "name": name,
+        "schema": store.schema,
+        "time_zone": store.time_zone,
+        "concurrency": options.get("concurrency"),
+        "timeout_seconds": None if timeout is None else seconds("timeout", timeout),
+        "ordered": None if ordered is None else bool(ordered),
+        "retention_days": options.get("retention_days"),
+        "own_connections": options.get("own_connections"),
+        "types": types or None,
+    }
+    if not invocation.command:  # an operator's command concerns the events of all workers
+        values |= invocation.chosen_types
+    return _without_unset(values)
 
 
-def _write_section(header: str, keys: dict[str, object]) -> str:
-    # TOML reads these values as JSON writes them.
-    lines = [
-        f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in keys.items() if value is not None
-    ]
-    return "\n".join([header, *lines, ""])
+def derive_config(binary: str, worker: Mapping[str, object], endpoint: str) -> Config:
+    request = json.dumps({**worker, "endpoint": endpoint}, default=repr).encode()
+    try:
+        done = subprocess.run([binary, "worker-config"], input=request, capture_output=True)
+    except OSError as error:
+        raise WorkerError(f"cannot run the consign binary {binary}: {error.strerror}") from error
+
+    refusal = None
+    with suppress(ValueError, LookupError, TypeError):
+        answer = json.loads(done.stdout)
+        if done.returncode == 0:
+            return Config(answer["config"], answer["concurrency"], answer["timeout_seconds"])
+        refusal = f"{str(answer['option']).replace('timeout_seconds', 'timeout')} {answer['error']}"
+    if refusal:
+        raise ValueError(refusal)
+    raise WorkerError(
+        f"the consign binary {binary} is too old for the worker, or is another program: "
+        "install the release of consign that this package belongs to"
+    )
+
+
+def _without_unset(values: Mapping[str, object]) -> dict[str, object]:
+    return {name: value for name, value in values.items() if value is not None}

@@ -5,18 +5,13 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
-from .._duration import Duration, seconds
+from .._duration import Duration
 
-CONCURRENCY = 8
-CONCURRENCY_MAX = 1000
-TIMEOUT_SECONDS = 15
-# consign keeps sent events at least for its replay horizon.
-RETENTION_DAYS_MIN = 7
 INVALID_USAGE = 2
 
 # With the derived config, these commands would push to an endpoint that nothing serves.
@@ -35,7 +30,17 @@ class WorkerOptions(TypedDict, total=False):
     ordered: bool | None
     """False gives up the order. By default, the events of each aggregate are handled one at a time."""
     timeout: Duration | None
-    """How long a handler may run before its event is retried, and a shutdown ends it. Default: 15 seconds."""
+    """How long a handler or task without its own timeout may run. Default: 15 seconds."""
+    only_types: Collection[str] | None
+    """The worker takes only the events of these types."""
+    except_types: Collection[str] | None
+    """The worker leaves the events of these types to other workers."""
+    own_connections: int | None
+    """The most connections that consign opens, besides those of the inbox's pool. Default: 4."""
+    health_port: int | None
+    """Serves GET /health on all addresses, without a token. It fails if every slot is past its timeout."""
+    raise_errors: bool
+    """For tests: the first exception of a handler or task stops the worker, and `run_worker` raises it."""
     retention_days: int | None
     """Deletes sent events after this many days, at least 7. By default, they are kept."""
     create_tables: bool
@@ -71,25 +76,20 @@ class Invocation:
     """What an operator types before a command. consign uses it in its advice."""
 
     def __post_init__(self) -> None:
-        options = self.options
-        if unknown := options.keys() - WorkerOptions.__optional_keys__:
+        if unknown := self.options.keys() - WorkerOptions.__optional_keys__:
             raise TypeError(f"the worker has no option {min(unknown)!r}")
-        if type(self.concurrency) is not int or not 1 <= self.concurrency <= CONCURRENCY_MAX:
-            raise ValueError(f"concurrency is {self.concurrency!r}, but must be 1 to {CONCURRENCY_MAX}")
-        if self.timeout_seconds < 1:
-            raise ValueError(f"timeout is {self.timeout_seconds} seconds, but must be at least 1")
-        days = options.get("retention_days")
-        if days is not None and (type(days) is not int or days < RETENTION_DAYS_MIN):
-            raise ValueError(f"retention_days is {days!r}, but must be at least {RETENTION_DAYS_MIN}")
 
     @property
-    def concurrency(self) -> int:
-        return self.options.get("concurrency", CONCURRENCY)
-
-    @property
-    def timeout_seconds(self) -> float:
-        timeout = self.options.get("timeout")
-        return TIMEOUT_SECONDS if timeout is None else seconds("timeout", timeout)
+    def chosen_types(self) -> dict[str, list[str]]:
+        """Returns the options only_types and except_types, if they are set."""
+        given = {
+            "only_types": self.options.get("only_types"),
+            "except_types": self.options.get("except_types"),
+        }
+        for name, types in given.items():
+            if isinstance(types, str):
+                raise TypeError(f"{name} must be a list of event types, such as [{types!r}]")
+        return {name: list(types) for name, types in given.items() if types is not None}
 
     @property
     def prints_config(self) -> bool:
@@ -130,6 +130,14 @@ def add_flags(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--take-over", action="store_true", help="use an outbox whose former inbox or relay is gone for good"
     )
+    for name, effect in (("only", "take only"), ("except", "leave to other workers")):
+        parser.add_argument(
+            f"--{name}",
+            action="append",
+            metavar="TYPE",
+            help=f"{effect} the events of this type (repeatable)",
+        )
+    parser.add_argument("--health-port", type=int, metavar="PORT", help="serve GET /health on this port")
 
 
 def apply_flags(flags: dict[str, Any], options: WorkerOptions) -> WorkerOptions:
@@ -143,6 +151,11 @@ def apply_flags(flags: dict[str, Any], options: WorkerOptions) -> WorkerOptions:
         )
     if flags["take_over"]:
         options["take_over"] = True
+    if flags["only"] or flags["except"]:
+        options["only_types"] = flags["only"]
+        options["except_types"] = flags["except"]
+    if flags["health_port"] is not None:
+        options["health_port"] = flags["health_port"]
     return options
 
 

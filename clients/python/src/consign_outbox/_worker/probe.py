@@ -4,15 +4,13 @@ import time
 from collections.abc import Callable
 
 from .._driver import Driver, Transaction
-from .._errors import database_code
+from .._errors import DENIED, NO_SUCH_TABLE, database_code
 from .._event import qualify
 from .options import INVALID_USAGE, WorkerError
 
 # Behind a balancer, the pool may read from a node that lags.
 _LAG_SECONDS = 3
 _PAUSE_SECONDS = 0.2
-_NO_SUCH_TABLE = ("42P01", "1049", "1146")
-_DENIED = ("42501", "1044", "1142", "1143")
 
 FindsProbe = Callable[[str], bool]
 
@@ -25,9 +23,9 @@ def finds_probe(driver: Driver[Transaction], schema: str | None, value: str) -> 
             return bool(driver.query(transaction, sql, {"subject": f"probe {value}"}))
     except Exception as error:
         code = database_code(error)
-        if code in _NO_SUCH_TABLE:
+        if code in NO_SUCH_TABLE:
             return False
-        if code in _DENIED:
+        if code in DENIED:
             raise WorkerError(
                 "cannot check that the inbox's pool and consign use the same database: "
                 "grant the pool's account SELECT on the table consign_process",

@@ -14,9 +14,12 @@ from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, suppress
 from http import HTTPStatus
 
+from .._describe import describe
 from .._event import PAYLOAD_BYTES_MAX
 from .._http import Endpoint, Handle, Reply
 from .._log import log
+from .._message import Message, decode_message
+from .._report import traceable_id
 from .._result import Outcome, Result
 from .handlers import RunningHandlers, StuckError
 
@@ -33,15 +36,23 @@ _NO_CONTENT = b"HTTP/1.1 204 No Content\r\n\r\n"
 Scope = Callable[[], AbstractContextManager[object]]
 
 
+def listen() -> tuple[socket.socket, str]:
+    """Returns a listener on a free loopback port, and its URL."""
+    listener = socket.create_server(("127.0.0.1", 0), backlog=socket.SOMAXCONN)
+    return listener, f"http://127.0.0.1:{listener.getsockname()[1]}/"
+
+
 class Server:
-    def __init__(self, handle: Handle, thread_scope: Scope, concurrency: int, timeout_seconds: float) -> None:
+    def __init__(
+        self, listener: socket.socket, handle: Handle, thread_scope: Scope, handlers: RunningHandlers
+    ) -> None:
         """`thread_scope` surrounds all requests of a thread."""
         self.secret = f"whsec_{base64.b64encode(secrets.token_bytes(32)).decode()}"
         self._endpoint = Endpoint(self.secret)
         self._handle = handle
         self._thread_scope = thread_scope
-        self._handlers = RunningHandlers(concurrency, timeout_seconds)
-        self._unverified_max = concurrency + UNVERIFIED_MAX
+        self._handlers = handlers
+        self._unverified_max = handlers.concurrency + UNVERIFIED_MAX
 
         self._lock = threading.Lock()
         self._threads: dict[socket.socket, threading.Thread] = {}
@@ -49,9 +60,8 @@ class Server:
         self._unverified: dict[socket.socket, None] = {}
         self._is_closed = False
 
-        self._listener = socket.create_server(("127.0.0.1", 0), backlog=socket.SOMAXCONN)
+        self._listener = listener
         self._listener.setblocking(False)
-        self.url = f"http://127.0.0.1:{self._listener.getsockname()[1]}/"
         self._acceptor = threading.Thread(target=self._accept, name="consign-server", daemon=True)
         self._acceptor.start()
 
@@ -118,7 +128,7 @@ class Server:
                 try:
                     return self._handle(message_id, event_type, body, headers)
                 except BaseException as error:  # such as SystemExit, which the inbox lets through
-                    return report_interruption(message_id, error)
+                    return report_interruption(decode_message(message_id, event_type, headers), error)
 
         try:
             with self._thread_scope(), suppress(ConnectionError, EOFError):
@@ -180,9 +190,10 @@ class _Reader:
         self._buffer += received
 
 
-def report_interruption(message_id: str, error: BaseException) -> Result:
-    log.error("the handler of message %.80r was interrupted", message_id, exc_info=error)
-    return Result(Outcome.FAILED, f"the attempt failed ({type(error).__name__})")
+def report_interruption(message: Message, error: BaseException) -> Result:
+    line = "the handler of message %.80r of type %.80r was interrupted"
+    log.error(line, traceable_id(message), message.type, exc_info=error)
+    return Result(Outcome.FAILED, f"the attempt failed ({describe(error)})")
 
 
 def _encode(reply: Reply) -> bytes:

@@ -3,18 +3,18 @@
 from dataclasses import dataclass, field
 
 from .._driver import Driver, Transaction, is_postgres
-from .._log import log
 from .options import Invocation, WorkerError
 from .url import with_database
 
 
 @dataclass(frozen=True)
 class Store:
-    """The section [store] of the config."""
+    """The section [store] of the config, and the most connections that the inbox's pool can have."""
 
     url: str = field(repr=False)
     schema: str | None = None
     time_zone: str | None = None
+    pool_size: int | None = None
 
 
 def find_store(driver: Driver[Transaction], schema: str | None, invocation: Invocation) -> Store:
@@ -56,16 +56,7 @@ def _ask(
         # An event's due time is in the zone of the session that wrote it.
         time_zone = None if own_zone == usual_zone else own_zone
 
-    pool_size = driver._pool_size(transaction)
-    if not invocation.command and pool_size is not None and pool_size < invocation.concurrency:
-        log.warning(
-            "the worker runs %d handlers at once, but the pool has at most %d connections, so handlers will "
-            "wait for each other: enlarge the pool, or lower the option concurrency",
-            invocation.concurrency,
-            pool_size,
-        )
-
     url = invocation.options.get("database_url") or ""
     if not url and not invocation.prints_config:
         url = driver._derive_url(transaction, database, user)
-    return Store(url, search_path, time_zone)
+    return Store(url, search_path, time_zone, driver._pool_size(transaction))

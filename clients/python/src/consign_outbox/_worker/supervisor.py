@@ -4,22 +4,26 @@ import math
 import os
 import secrets
 import signal
+import socket
 import subprocess
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext, suppress
 from types import FrameType
 from typing import Any
 
 from .._duration import seconds
-from .._http import Handle
 from .._log import log
+from .._registration import Registration
+from .._result import Result, RetryLater
 from .child import Consign, configured, find_binary
-from .config import EXAMPLE_ENDPOINT, write_config
-from .options import Invocation, ReportedError, WorkerError
+from .config import EXAMPLE_ENDPOINT, Config, derive_config, describe_worker
+from .handlers import RunningHandlers
+from .health import serving_health
+from .options import INVALID_USAGE, Invocation, ReportedError, WorkerError
 from .probe import FindsProbe, require_probe
-from .server import Scope, Server
+from .server import Scope, Server, listen
 from .store import Store
 
 # A signal handler must not take a lock, so it only records the signal, and the supervisor polls.
@@ -33,15 +37,31 @@ _running: set["Supervisor"] = set()
 
 
 class Supervisor:
-    def __init__(self, name: str, invocation: Invocation, store: Store) -> None:
+    def __init__(self, name: str, handlers: Mapping[str, Registration], invocation: Invocation) -> None:
+        _require_handlers(handlers, invocation)
         self._name = name
+        self._handlers = handlers
         self._invocation = invocation
-        self._store = store
         self._signals: list[int] = []
         self._stopped_at = -math.inf
         self._former_handlers: dict[int, Any] = {}
+        self._health_listener: socket.socket | None = None
+        self._running_handlers: RunningHandlers | None = None
         self._server: Server | None = None
         self._child: subprocess.Popen[bytes] | None = None
+        # With raise_errors, the first one ends the worker.
+        self._errors: list[Exception] = []
+
+    @contextmanager
+    def serving_health(self) -> Iterator[None]:
+        """Also surrounds the wait for the database, which a restart of the worker would not shorten."""
+
+        def is_stuck() -> bool:
+            return self._running_handlers is not None and self._running_handlers.are_all_overdue()
+
+        port = None if self._invocation.command else self._invocation.options.get("health_port")
+        with nullcontext() if port is None else serving_health(port, is_stuck) as self._health_listener:
+            yield
 
     @contextmanager
     def catching_signals(self) -> Iterator[None]:
@@ -63,28 +83,66 @@ class Supervisor:
             self._stopped_at = now
             self._signals.append(number)
 
-    def run(self, handle: Handle, finds_probe: FindsProbe | None, thread_scope: Scope = nullcontext) -> None:
-        """Without `finds_probe`, the handlers may use another database than consign."""
+    def run(
+        self,
+        store: Store,
+        handle: Callable[..., Result],
+        finds_probe: FindsProbe | None,
+        thread_scope: Scope = nullcontext,
+    ) -> None:
+        """`handle` takes a push and `timeout`. Without `finds_probe`, handlers may use another database."""
         invocation = self._invocation
+        binary = find_binary(invocation.options.get("binary"))
+        worker = describe_worker(self._name, self._handlers, invocation, store)
         if invocation.prints_config:
-            print(write_config(self._name, invocation, self._store, EXAMPLE_ENDPOINT), end="")
+            print(derive_config(binary, worker, EXAMPLE_ENDPOINT).text, end="")
             return
 
-        binary = find_binary(invocation.options.get("binary"))
         # An operator's command gets a server too, because `doctor` checks that the endpoint is reachable.
-        server = self._server = Server(
-            handle, thread_scope, invocation.concurrency, invocation.timeout_seconds
-        )
-        try:
-            config = write_config(self._name, invocation, self._store, server.url)
-            with configured(binary, config, server.secret, self._store.url, invocation.program) as consign:
+        listener, endpoint = listen()
+        with listener:
+            config = derive_config(binary, worker, endpoint)
+            with (
+                self._serving(listener, config, handle, thread_scope) as server,
+                configured(binary, config.text, server.secret, store.url, invocation.program) as consign,
+            ):
                 if invocation.command:
                     self._run_command(consign)
                 else:
+                    _warn_of_small_pool(store.pool_size, config.concurrency)
                     self._run_worker(consign, finds_probe, thread_scope)
+
+    @contextmanager
+    def _serving(
+        self, listener: socket.socket, config: Config, handle: Callable[..., Result], thread_scope: Scope
+    ) -> Iterator[Server]:
+        def handle_push(*message: Any) -> Result:
+            result = handle(*message, timeout=config.timeout_seconds)
+            is_failure = not isinstance(result.error, RetryLater)
+            if result.error is not None and is_failure and self._invocation.options.get("raise_errors"):
+                self._errors.append(result.error)
+                if not self._signals:
+                    self.stop()
+            return result
+
+        timeouts = {
+            name: each.timeout_seconds for name, each in self._handlers.items() if each.timeout_seconds
+        }
+        handlers = self._running_handlers = RunningHandlers(
+            config.concurrency, config.timeout_seconds, timeouts
+        )
+        server = self._server = Server(listener, handle_push, thread_scope, handlers)
+
+        try:
+            yield server
+        except ReportedError:
+            if not self._errors:  # otherwise consign only reports the work that the error has left
+                raise
         finally:
             server.close()
-            self._wait_for_handlers(server)
+            self._wait_for_handlers(server, handlers.longest_timeout_seconds)
+        if self._errors:
+            raise self._errors[0]
 
     def _run_command(self, consign: Consign) -> None:
         child = consign.start_attached(self._invocation.command)
@@ -162,10 +220,8 @@ class Supervisor:
         if -child.returncode not in self._signals:
             _check_exit(arguments[0], child.returncode)
 
-    def _wait_for_handlers(self, server: Server) -> None:
-        deadline = time.monotonic() + (
-            _SECONDS_AFTER_DRAIN if self._signals else self._invocation.timeout_seconds
-        )
+    def _wait_for_handlers(self, server: Server, timeout_seconds: float) -> None:
+        deadline = time.monotonic() + (_SECONDS_AFTER_DRAIN if self._signals else timeout_seconds)
         while server.is_busy and len(self._signals) < 2:
             if time.monotonic() > deadline:
                 log.warning(
@@ -181,10 +237,32 @@ class Supervisor:
     def _release_in_fork(self) -> None:
         """A copy of the pipe would keep the child running, and our signal handlers would hide SIGTERM."""
         self._restore_signals()
+        if self._health_listener:
+            self._health_listener.close()
         if self._server:
             self._server.close_in_fork()
         if self._child and self._child.stdin:
             self._child.stdin.close()
+
+
+def _require_handlers(handlers: Mapping[str, Registration], invocation: Invocation) -> None:
+    for types in invocation.chosen_types.values():
+        if unknown := [each for each in types if each not in handlers]:
+            raise WorkerError(
+                f"cannot choose the event type {unknown[0]!r}, because it has no handler or task: "
+                f"use one of {', '.join(sorted(handlers))}",
+                INVALID_USAGE,
+            )
+
+
+def _warn_of_small_pool(pool_size: int | None, concurrency: int) -> None:
+    if pool_size is not None and pool_size < concurrency:
+        log.warning(
+            "the worker runs %d handlers at once, but the pool has at most %d connections, so handlers will "
+            "wait for each other: enlarge the pool, or lower the option concurrency",
+            concurrency,
+            pool_size,
+        )
 
 
 def _check_exit(command: str, code: int) -> None:

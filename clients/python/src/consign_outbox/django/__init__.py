@@ -17,16 +17,14 @@ from django.db.transaction import TransactionManagementError, atomic, non_atomic
 from django.http import HttpRequest, HttpResponse
 from django.views.decorators.csrf import csrf_exempt
 
-from .._event import EventOptions, insert_event
+from .._event import EventOptions, cancel_event, insert_event
 from .._http import Endpoint, read_body
 from .._inbox import InboxOptions, SyncInbox
 from .._log import Warnings
-from .._worker.options import Invocation
-from .._worker.supervisor import Supervisor
 from ._driver import DjangoDriver
 from ._tables import is_app_installed
 
-__all__ = ["Inbox", "atomic_save", "emit"]
+__all__ = ["Inbox", "atomic_save", "cancel", "emit"]
 
 ModelClass = TypeVar("ModelClass", bound=type[Model])
 
@@ -50,7 +48,7 @@ def emit(
     `using` is the database of the business change. Default: that of the row that `atomic_save` is saving, or
     else "default", unless another database is in an `atomic` block.
     """
-    using = using or _saving_in.get() or _default_database()
+    using = using or _saving_in.get() or _default_database("emit")
     connection = connections[using]
     if not connection.in_atomic_block:
         raise TransactionManagementError(_NEEDS_ATOMIC)
@@ -61,6 +59,19 @@ def emit(
             raise TransactionManagementError(f"{problem}: {_NEEDS_ATOMIC}")
         _warnings.warn(f"{problem}: {_NEEDS_ATOMIC}")
     return insert_event(DjangoDriver(using), connection, event_type, payload, options)
+
+
+def cancel(event_id: str, *, using: str | None = None, schema: str | None = None) -> bool:
+    """Cancels a scheduled event in the current `atomic` block. `using` is as for `emit`.
+
+    Returns false if that is too late, because the event is due or has been tried, or if the id is unknown.
+    """
+    using = using or _saving_in.get() or _default_database("cancel")
+    if not connections[using].in_atomic_block:
+        raise TransactionManagementError(
+            "call cancel() inside the transaction.atomic() of the business change"
+        )
+    return cancel_event(DjangoDriver(using), connections[using], event_id, schema)
 
 
 def atomic_save(model: ModelClass) -> ModelClass:
@@ -131,25 +142,20 @@ class Inbox(SyncInbox[BaseDatabaseWrapper]):
         view.login_required = False  # type: ignore[attr-defined]  # as `login_not_required` does
         return view
 
-    def _create_supervisor(self, invocation: Invocation) -> Supervisor:
-        supervisor = super()._create_supervisor(invocation)
-        if not connections[self._using].in_atomic_block:
-            connections[self._using].close()  # only the handlers' threads need a connection from now on
-        return supervisor
-
     def _call(
         self, function: Callable[..., Any], transaction: BaseDatabaseWrapper, *arguments: object
     ) -> object:
         return function(*arguments)
 
 
-def _default_database() -> str:
+def _default_database(function: str) -> str:
     """Refuses to guess, because an event in one database does not commit with a row in another."""
     for other in connections.all(initialized_only=True):
         if other.alias != DEFAULT_DB_ALIAS and other.in_atomic_block and not _is_in_test_case_block(other):
             raise TransactionManagementError(
-                f"emit() cannot tell which database has the business change, because {other.alias!r} is in "
-                "an atomic block: pass using= with that change's database, as a signal's receiver gets it"
+                f"{function}() cannot tell which database has the business change, because {other.alias!r} "
+                "is in an atomic block: pass using= with that change's database, "
+                "as a signal's receiver gets it"
             )
     return DEFAULT_DB_ALIAS
 

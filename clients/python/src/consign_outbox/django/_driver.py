@@ -84,19 +84,27 @@ class DjangoDriver(Driver[BaseDatabaseWrapper]):
         ) -> Any:
             # A raw cursor also takes psycopg's composed statements.
             statement = sql if isinstance(sql, str) else ""
-            if context["connection"].alias == self._using:
-                guard.check(statement)
-            else:
+            if context["connection"].alias != self._using:
                 guard.check_other(context["connection"].alias, statement)
-            return execute(sql, values, many, context)
+                return execute(sql, values, many, context)
+
+            guard.check(statement)
+            result = execute(sql, values, many, context)
+            guard._begin_idle()
+            return result
 
         with ExitStack() as wrappers:
             for connection in connections.all():
                 wrappers.enter_context(connection.execute_wrapper(check))
+            guard._begin_idle()
             yield transaction
 
     def _default_schema(self) -> str | None:
         return find_schema(connections[self._using]) if is_app_installed() else None
+
+    def _release_connection(self) -> None:
+        if not connections[self._using].in_atomic_block:
+            connections[self._using].close()
 
     def _derive_url(self, transaction: BaseDatabaseWrapper, database: str, user: str) -> str:
         parameters = transaction.get_connection_params()

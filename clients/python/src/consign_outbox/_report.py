@@ -1,0 +1,40 @@
+"""Logs a delivery that failed. Error trackers report the level ERROR by default, and ignore WARNING."""
+
+import logging
+
+from ._log import log
+from ._message import Message
+from ._result import Result, RetryLater
+
+
+def report(consumer: str, message: Message, result: Result) -> None:
+    if result.action == "ack" and result.error is None:
+        return
+    level = logging.ERROR if _is_error(message, result) else logging.WARNING
+    line = "consumer %r: %s message %.80r of type %.80r: %s"
+    log.log(
+        level,
+        line,
+        consumer,
+        result.action,
+        traceable_id(message),
+        message.type,
+        result.reason,
+        exc_info=result.error,
+    )
+
+
+def traceable_id(message: Message) -> str | None:
+    """`trace` finds the event's own id, from which the id of a push can differ."""
+    return message.headers.get("consign-event-id") or message.id
+
+
+def _is_error(message: Message, result: Result) -> bool:
+    """Only an event's first failure and its last are errors, so that retries do not flood a tracker."""
+    if result.is_notable is not None:
+        return result.is_notable
+    if result.action != "retry":
+        return True
+    if isinstance(result.error, RetryLater):
+        return False
+    return message.attempt == 1 or message.headers.get("consign-last-attempt") == "true"

@@ -1,0 +1,194 @@
+"""Counts the runs of a task or a limited handler, and keeps two runs of one key apart.
+
+Each unfinished key has a row in consign_progress, under the name NAME:runs. `aggregate` is the business key,
+`version` the number of runs that have begun, and `updated_at` the end of the lease on the database's clock.
+Every statement uses the primary key. The transaction that writes the key's marker deletes the row.
+"""
+
+import secrets
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import Generic
+
+from ._driver import Driver, Transaction, Values, is_postgres
+from ._errors import database_code
+from ._event import qualify
+from ._lock_wait import BusyError
+from ._markers import BrokenTransactionError, Marker, Markers
+
+TABLE = "consign_progress"
+LEASE_SECONDS = 15
+# The values of `state`. That of a running key is followed by the run's token.
+_RUNNING = "running:"
+_FAILED = "failed"
+_ENDING = "ending"
+_GIVEN_UP = "given up"
+
+_WHERE = "WHERE consumer_name = %(name)s AND aggregate = %(key)s"
+_WHERE_IN_STATE = f"{_WHERE} AND state = %(expected)s"
+_MYSQL_TRANSACTION_HAS_BEGUN = "1568"
+
+
+class KeyHeldError(BusyError):
+    def __init__(self) -> None:
+        super().__init__("another run holds the key", 5)
+
+
+@dataclass(frozen=True)
+class Run:
+    key: str
+    number: int
+    # The row has this state for as long as the key belongs to this run.
+    state: str
+    # The lease began after this time on the monotonic clock.
+    began_at: float = field(default_factory=time.monotonic)
+
+
+class NoRun(Enum):
+    """Why a push begins no run."""
+
+    APPLIED = auto()
+    """The key has a marker."""
+    CRASHED = auto()
+    """The runs are used up, and the last one has recorded no result."""
+    ENDING = auto()
+    """The runs have ended, and the give-up callback has not committed yet."""
+    GIVEN_UP = auto()
+    """The give-up callback has committed."""
+
+
+class Runs(Generic[Transaction]):
+    def __init__(
+        self, name: str, driver: Driver[Transaction], schema: str | None, markers: Markers[Transaction]
+    ) -> None:
+        self._name = f"{name}:runs"
+        self._driver = driver
+        self._schema = schema
+        self._markers = markers
+
+    @property
+    def _table(self) -> str:
+        return qualify(self._schema or self._driver._default_schema(), TABLE)
+
+    def begin(self, marker: Marker, attempts: int, has_callback: bool, is_fresh: bool) -> Run | NoRun:
+        """Takes the key's lease, or raises `KeyHeldError`. A fresh event starts from zero runs."""
+        key = marker.key
+        with self._transaction() as transaction:
+            begun, state, has_lease = self._lock(transaction, key)
+            # Without the lock, another run could commit its marker after this read.
+            if self._markers.exists(transaction, marker):
+                self.delete(transaction, key)
+                return NoRun.APPLIED
+            if state.startswith(_RUNNING) and has_lease:
+                raise KeyHeldError
+
+            if is_fresh:
+                begun = 0
+            elif state == _GIVEN_UP:
+                return NoRun.GIVEN_UP
+            elif state == _ENDING or begun >= attempts:
+                self._end(transaction, Run(key, begun, state), has_callback)
+                return NoRun.ENDING if state == _ENDING else NoRun.CRASHED
+
+            run = Run(key, begun + 1, _RUNNING + secrets.token_hex(16))
+            self._update(transaction, run, state, LEASE_SECONDS)
+            return run
+
+    def renew(self, run: Run) -> bool:
+        """Returns false if the run has lost the key."""
+        with self._transaction() as transaction:
+            return self._update(transaction, run, run.state, LEASE_SECONDS)
+
+    def fail(self, run: Run, counts: bool) -> None:
+        with self._transaction() as transaction:
+            self._update(
+                transaction, Run(run.key, run.number if counts else run.number - 1, _FAILED), run.state
+            )
+
+    def end(self, run: Run, has_callback: bool) -> bool:
+        """Allows no further run. Returns false if the run has lost the key."""
+        with self._transaction() as transaction:
+            return self._end(transaction, run, has_callback)
+
+    def take(self, transaction: Transaction, run: Run) -> bool:
+        """Deletes the row if the run still has the key. The row's lock then replaces the lease."""
+        sql = f"DELETE FROM {self._table} {_WHERE_IN_STATE}"
+        return self._execute(transaction, sql, {"key": run.key, "expected": run.state})
+
+    def delete(self, transaction: Transaction, key: str) -> None:
+        self._execute(transaction, f"DELETE FROM {self._table} {_WHERE}", {"key": key})
+
+    def give_up(self, transaction: Transaction, marker: Marker) -> None:
+        """Begins the callback's transaction. Raises `KeyHeldError` if the callback must not run."""
+        sql = f"UPDATE {self._table} SET state = %(state)s {_WHERE_IN_STATE}"
+        is_ending = self._execute(
+            transaction, sql, {"key": marker.key, "expected": _ENDING, "state": _GIVEN_UP}
+        )
+        if not is_ending or self._markers.exists(transaction, marker):
+            raise KeyHeldError
+
+    def confirm_give_up(self, transaction: Transaction, key: str) -> None:
+        """If the callback has caught an error, COMMIT can report success for a rolled-back transaction."""
+        sql = f"SELECT 1 FROM {self._table} {_WHERE_IN_STATE}"
+        if not self._driver.query(transaction, sql, {"name": self._name, "key": key, "expected": _GIVEN_UP}):
+            raise BrokenTransactionError
+
+    @contextmanager
+    def _transaction(self) -> Iterator[Transaction]:
+        """READ COMMITTED takes no gap locks on MySQL, and lets each statement see the latest commits."""
+        with self._driver._separate_transaction() as transaction:
+            try:
+                self._driver.execute(transaction, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED", {})
+            except Exception as error:
+                if database_code(error) != _MYSQL_TRANSACTION_HAS_BEGUN:  # as an application's driver may do
+                    raise
+            yield transaction
+
+    def _lock(self, transaction: Transaction, key: str) -> tuple[int, str, bool]:
+        """Returns the runs that have begun, the state, and whether the lease lasts.
+
+        A running handler keeps the row locked, so this skips a locked row, and inserts only a missing one.
+        """
+        values, now = {"name": self._name, "key": key, "state": _FAILED}, self._now(transaction)
+        select = f"SELECT version, state, updated_at > {now} FROM {self._table} {_WHERE}"
+
+        if self._driver.query(transaction, select, values):
+            for begun, state, has_lease in self._driver.query(
+                transaction, f"{select} FOR UPDATE SKIP LOCKED", values
+            ):
+                return begun or 0, state or "", bool(has_lease)
+            raise KeyHeldError
+
+        into = (
+            f"INTO {self._table} (consumer_name, aggregate, version, state, updated_at) "
+            f"VALUES (%(name)s, %(key)s, 0, %(state)s, {now})"
+        )
+        on_postgres = is_postgres(self._driver.dialect(transaction))
+        insert = f"INSERT {into} ON CONFLICT DO NOTHING" if on_postgres else f"INSERT IGNORE {into}"
+        if not self._execute(transaction, insert, values):
+            raise KeyHeldError
+        return 0, _FAILED, False
+
+    def _end(self, transaction: Transaction, run: Run, has_callback: bool) -> bool:
+        if has_callback:
+            return self._update(transaction, Run(run.key, run.number, _ENDING), run.state)
+        return self.take(transaction, run)
+
+    def _update(self, transaction: Transaction, run: Run, expected: str, lease_seconds: int = 0) -> bool:
+        """MySQL counts only the rows that change, which the new time ensures."""
+        end = f"{self._now(transaction)} + INTERVAL '{lease_seconds}' SECOND"
+        sql = (
+            f"UPDATE {self._table} SET version = %(number)s, state = %(state)s, updated_at = {end} "
+            f"{_WHERE_IN_STATE}"
+        )
+        values = {"key": run.key, "number": run.number, "state": run.state, "expected": expected}
+        return self._execute(transaction, sql, values)
+
+    def _execute(self, transaction: Transaction, sql: str, values: Values) -> bool:
+        return self._driver.execute(transaction, sql, {"name": self._name, **values}) == 1
+
+    def _now(self, transaction: Transaction) -> str:
+        return "clock_timestamp()" if is_postgres(self._driver.dialect(transaction)) else "UTC_TIMESTAMP(6)"
