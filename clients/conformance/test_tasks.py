@@ -1,4 +1,4 @@
-"""Tasks, limits on runs, and the reports of failures. An id such as WK08 names a case of issue 123."""
+"""Tasks, limits on runs, and the reports of failures."""
 
 import os
 import re
@@ -101,7 +101,7 @@ def outlast_the_idle_limit(site: Site) -> None:
 @pytest.mark.plain_on("pgbouncer")
 @pytest.mark.only_worker(database="postgres pgbouncer")
 def test_slow_tasks_hold_no_transaction_and_no_connection(site: Site) -> None:
-    """WK08 and WK10. Four transactions would take all of PgBouncer's connections."""
+    """Four open transactions would hide the state, block the ALTER, and take all PgBouncer connections."""
     site.database.execute(
         "CREATE TABLE video (id INT PRIMARY KEY, state TEXT)",
         "INSERT INTO video SELECT generate_series(1, 4), 'UPLOADED'",
@@ -129,7 +129,6 @@ def test_slow_tasks_hold_no_transaction_and_no_connection(site: Site) -> None:
 @pytest.mark.plain_on("pgbouncer")
 @pytest.mark.only_worker(database="postgres pgbouncer")
 def test_task_outlasts_the_idle_transaction_timeout(site: Site) -> None:
-    """WK09"""
     limit_idle_transactions(site)
     start(site)
 
@@ -150,7 +149,6 @@ def test_task_outlasts_the_idle_transaction_timeout(site: Site) -> None:
 @pytest.mark.plain_on("pgbouncer")
 @pytest.mark.only_worker(database="postgres pgbouncer")
 def test_handler_whose_idle_transaction_was_ended_is_advised_to_become_a_task(site: Site) -> None:
-    """WK09"""
     limit_idle_transactions(site)
     job = Job(site, "Job", **site.held)
     worker = start(site)
@@ -165,7 +163,7 @@ def test_handler_whose_idle_transaction_was_ended_is_advised_to_become_a_task(si
 
 @pytest.mark.plain_on("postgres mysql pgbouncer")
 def test_six_attempts_are_six_calls_and_one_recorded_failure(site: Site) -> None:
-    """WK13, and WK11 for the task whose last statement fails after its call."""
+    """The limit also covers a task whose call succeeds, and whose last statement then fails."""
     failing = [Job(site, fail=ALWAYS), Job(site, "Limited", fail=ALWAYS)]
     unstored = Job(site, sql=["INSERT INTO effect (job) VALUES ('undone')", "INSERT INTO missing VALUES (1)"])
     recovering = Job(site, fail=5)
@@ -185,7 +183,6 @@ def test_six_attempts_are_six_calls_and_one_recorded_failure(site: Site) -> None
 
 
 def test_failed_run_waits_for_its_own_backoff_and_a_requested_retry_is_no_run(site: Site) -> None:
-    """WK13"""
     job = Job(site, retry_until=site.held["wait_for"], fail=ALWAYS)
     start(site, attempts=3, backoff_seconds=[0, 7200])
     site.until("a second call", lambda: len(job.calls()) >= 2)
@@ -199,7 +196,6 @@ def test_failed_run_waits_for_its_own_backoff_and_a_requested_retry_is_no_run(si
 
 
 def test_rejection_ends_an_event_without_a_second_run(site: Site) -> None:
-    """WK14"""
     jobs = [Job(site, event_type, reject=True) for event_type in ("Task", "Limited", "Job")]
 
     start(site, on_give_up=True)
@@ -211,7 +207,7 @@ def test_rejection_ends_an_event_without_a_second_run(site: Site) -> None:
 
 
 def test_first_and_last_failure_are_errors_and_operators_see_their_place(site: Site) -> None:
-    """WK12"""
+    """An error tracker such as Sentry reports only the level ERROR by default."""
     task, handler = Job(site, fail=ALWAYS), Job(site, "Job", fail=2)
 
     worker = start(site, attempts=3)
@@ -256,6 +252,19 @@ def test_last_run_that_crashes_is_given_up_without_another_call(site: Site) -> N
     job.hurry_until("DEAD")
     ((recorded, error),) = site.failures()
     assert (job.calls(), recorded) == ([1], job.id) and error != "ProviderError"
+
+
+@pytest.mark.full
+def test_run_that_fails_after_its_timeout_still_counts(site: Site) -> None:
+    """consign has returned the event to its table when the answer arrives."""
+    job = Job(site, fail=ALWAYS, **site.held)
+    start(site, attempts=1, timeout_seconds=1)
+    site.until("consign's timeout", lambda: job.read("last_error") is not None)
+
+    site.release()
+
+    job.hurry_until("DEAD")
+    assert job.calls() == [1]
 
 
 def test_failed_callback_is_repeated_without_the_task(site: Site) -> None:
@@ -340,10 +349,10 @@ def test_task_without_a_last_transaction_is_done_once(site: Site) -> None:
     assert (job.calls(), len(site.markers()), count_run_rows(site)) == ([1], 1, 0)
 
 
-@pytest.mark.only_worker(database="postgres")
-def test_slow_handler_runs_once_while_others_fail_and_succeed(site: Site) -> None:
-    """WK21"""
-    slow = Job(site, "Job", **site.held)
+@pytest.mark.only_worker(database="postgres pgbouncer")
+def test_slow_call_is_made_once_while_others_fail_and_succeed(site: Site) -> None:
+    """One customer's webhook is slow, and thirty fail. A handler may be slow if nothing limits idleness."""
+    slow = Job(site, "Task" if site.is_pooled else "Job", **site.held)
     failing = [Job(site, fail=ALWAYS) for _ in range(30)]
     healthy = Job(site)
     start(site, backoff_seconds=[3600])
@@ -351,7 +360,8 @@ def test_slow_handler_runs_once_while_others_fail_and_succeed(site: Site) -> Non
     healthy.until("SENT")
     site.until("each failure", lambda: all(job.calls() for job in failing))
     site.until_started(1)
-    if site.program.library == "prisma":  # Prisma's own limit for a transaction is five seconds
+    # Prisma's own limit for a transaction is five seconds.
+    if site.program.library == "prisma" and not site.is_pooled:
         old = (
             "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND xact_start < now() - '6s'"
         )

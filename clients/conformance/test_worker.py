@@ -566,6 +566,7 @@ def test_largest_headers_of_emit_reach_a_handler_and_larger_ones_fail(site: Site
     assert "the limit of a push" in site.events("last_error")[larger]
 
 
+@pytest.mark.plain_on("postgres mysql")
 def test_workers_with_different_types_keep_the_order_of_an_aggregate(site: Site) -> None:
     jobs = [site.emit(event_type, "a", **site.recorded) for event_type in ("Job", "Other") * 10]
 
@@ -575,6 +576,11 @@ def test_workers_with_different_types_keep_the_order_of_an_aggregate(site: Site)
     site.until_all_sent()
     assert site.effects() == jobs
     assert site.starts() == [only.process.pid, others.process.pid] * 10
+
+    # A pause would delay every change of the worker, and a busy machine delays only some.
+    sent_at = site.events("sent_at")
+    changes = [(sent_at[later] - sent_at[earlier]).total_seconds() for earlier, later in pairwise(jobs)]
+    assert max(min(changes[0::2]), min(changes[1::2])) < 0.5, changes
 
 
 def test_status_names_a_type_that_no_worker_takes(site: Site) -> None:
@@ -596,8 +602,8 @@ def test_chosen_type_without_a_handler_is_refused(empty_site: Site) -> None:
     assert "Jbo" in empty_site.run("--only", "Jbo", code=2).output
 
 
+@pytest.mark.pooled
 def test_health_probe_fails_while_every_slot_is_past_its_timeout(site: Site) -> None:
-    """WK17"""
     handlers = {"Job": {"timeout_seconds": 1}, "Other": {"task": True, "timeout_seconds": 1}}
 
     def probe() -> int | None:
@@ -628,7 +634,7 @@ def test_health_probe_fails_while_every_slot_is_past_its_timeout(site: Site) -> 
 def test_consign_keeps_to_its_own_connections_in_a_burst(
     site: Site, options: dict[str, Any], limit: int
 ) -> None:
-    """WK20"""
+    """A small hosted database admits few connections, and the web application needs some of them."""
     user = f"user_{uuid4().hex[:12]}"
     site.database.execute(f"CREATE USER {user} SUPERUSER PASSWORD '{user}'")
     url = plain_url(site.url.set(username=user, password=user))
@@ -663,7 +669,6 @@ def test_first_error_ends_a_worker_that_raises_errors(site: Site) -> None:
 
 @pytest.mark.plain_on("postgres mysql")
 def test_only_an_event_that_still_waits_for_its_time_can_be_cancelled(site: Site) -> None:
-    """WK15"""
     scheduled, next_one = site.emit(aggregate="a"), site.emit(aggregate="a")
     site.database.execute(
         f"UPDATE {site.prefix}outbox_event SET available_at = available_at + INTERVAL '1' HOUR "

@@ -71,6 +71,7 @@ class Site:
     def __init__(self, program: Program, database: Database, folder: Path) -> None:
         self.program, self.database, self.folder = program, database, folder
         self.name = "jobs"
+        self.is_pooled = False
         self.url = database.url
         self.schema = "" if database.is_mysql else "consign"
         self.prefix = self.schema and f"{self.schema}."
@@ -94,7 +95,14 @@ class Site:
         )
 
     def use_pgbouncer(self) -> None:
-        """Both the workers' pools and consign then share PgBouncer's four connections."""
+        """Both the workers' pools and consign then share PgBouncer's four connections.
+
+        As on many hosted databases, the server also ends a transaction that is idle for ten seconds.
+        """
+        setting = "idle_in_transaction_session_timeout = '10s'"
+        self.database.execute(f"ALTER DATABASE {self.url.database} SET {setting}")
+
+        self.is_pooled = True
         pooler = make_url(variable("PGBOUNCER_URL"))
         self.url = self.url.set(host=pooler.host, port=pooler.port)
         self._variables["CONSIGN__STORE__POOLED"] = "true"
