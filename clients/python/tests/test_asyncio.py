@@ -208,6 +208,20 @@ async def test_timeout_does_not_cancel_a_finish() -> None:
 
 
 @in_event_loop
+async def test_timeout_just_before_a_finish_does_not_cancel_it() -> None:
+    sale, inbox = Sale(), Inbox("billing", engine, schema=SCHEMA)
+
+    @inbox.task("Sold", key="{id}")
+    async def store(payload: dict[str, str], job: AsyncJob) -> None:
+        job._signal_stop("the timeout")
+        await asyncio.sleep(0)  # the loop schedules the cancellation, but resumes this task first
+        async with job.finish() as db:
+            await bill(db, payload)
+
+    assert (await push(inbox, sale), sale.stored()) == ((204, b""), ONCE)
+
+
+@in_event_loop
 async def test_task_finishes_in_the_transaction_of_a_test() -> None:
     sale, inbox = Sale(), Inbox("billing", engine, schema=SCHEMA)
 

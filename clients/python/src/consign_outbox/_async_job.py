@@ -52,6 +52,8 @@ class AsyncJob(BaseJob[Session]):
     @asynccontextmanager
     async def _in_greenlets(self, finishing: AbstractContextManager[Session]) -> AsyncIterator[AsyncSession]:
         self._is_finishing = True
+        if self._scope and not self._scope.expired():
+            self._scope.reschedule(None)  # withdraws a cancellation that the loop has not delivered yet
         try:
             session = await util.greenlet_spawn(finishing.__enter__)
             try:

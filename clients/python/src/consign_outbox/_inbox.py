@@ -165,11 +165,10 @@ class BaseInbox(Generic[Transaction]):
             result = self._judge.count(message.type, key, error, str(error), pushed)
         else:
             key, limits = delivery.marker.key, delivery.handler.limits
-            result = (
-                self._push_limited(delivery, limits, timeout)
-                if limits and pushed
-                else self._attempt(delivery)
-            )
+            if limits and pushed:
+                result = self._push_limited(delivery, limits, timeout)
+            else:
+                result = self._attempt(delivery)
 
         if result.action != "retry":
             self._failures.settle(message.type, key, is_applied=result.outcome == Outcome.APPLIED)
@@ -227,10 +226,11 @@ class BaseInbox(Generic[Transaction]):
             with handling(delivery.message):
                 self._run(transaction, Guard(), limits.on_give_up, delivery.payload, error)
 
-        run_task = partial(self._run_task, timeout=delivery.handler.timeout_seconds or timeout)
+        timeout = delivery.handler.timeout_seconds or timeout
+        run_task = partial(self._run_task, timeout=timeout)
         work = run_task if delivery.handler.is_task else self._run_limited_handler
         push = LimitedPush(
-            self.name, delivery, limits, self._runs, self._markers, self._judge, work, call_back
+            self.name, delivery, limits, timeout, self._runs, self._markers, self._judge, work, call_back
         )
         return push.deliver()
 
@@ -242,9 +242,8 @@ class BaseInbox(Generic[Transaction]):
                 raise KeyHeldError
             self._run_handler(transaction, delivery)
 
-        return Result(
-            Outcome.APPLIED if self._markers.apply(delivery.marker, work, None) else Outcome.DUPLICATE
-        )
+        has_run = self._markers.apply(delivery.marker, work, None)
+        return Result(Outcome.APPLIED if has_run else Outcome.DUPLICATE)
 
     def _run_task(self, delivery: Delivery, run: Run, timeout: float | None) -> Result:
         @contextmanager

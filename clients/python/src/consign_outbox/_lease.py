@@ -76,6 +76,7 @@ class Lease:
                     self._signal("the task's lease could not be renewed")
                 if now >= renew_at:
                     self._start_renewal(now)
+                    continue
 
                 later = [each - now for each in (self._timeout_at, expires_at, renew_at) if each > now]
                 self._changed.wait(min([*later, LEASE_SECONDS]))
@@ -95,9 +96,15 @@ class Lease:
                     self._signal("the task has lost its lease to another run")
                 self._changed.notify()
 
-        self._is_renewing = True
-        context = self._context.copy()
-        threading.Thread(target=context.run, args=[renew], name="consign-renewal", daemon=True).start()
+        thread = threading.Thread(
+            target=self._context.copy().run, args=[renew], name="consign-renewal", daemon=True
+        )
+        try:
+            thread.start()
+        except RuntimeError:  # the process has no thread left
+            self._renew_at = now + _RETRY_SECONDS
+        else:
+            self._is_renewing = True
 
     def _signal(self, reason: str) -> None:
         if not (self._is_stopped or self._is_closed):

@@ -1,5 +1,6 @@
 """The push of a task or a limited handler: begins a run, and records how it ended."""
 
+import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Generic
@@ -11,11 +12,11 @@ from ._markers import Markers
 from ._registration import Delivery, Limits
 from ._report import report
 from ._result import Answer, Conflict, Outcome, PartlyApplied, Reject, Result, RunFailed
-from ._runs import TABLE, KeyHeldError, NoRun, Run, Runs
+from ._runs import LEASE_SECONDS, TABLE, KeyHeldError, NoRun, Run, Runs
 
 _LOST_ERRORS = {
     NoRun.CRASHED: "the last run recorded no result, as when its process is killed or loses the database",
-    NoRun.ENDING: "the give-up callback is repeated, so the last run's error is only in the log",
+    NoRun.ENDING: "the last run ended in an earlier push, so its error is only in the log",
 }
 
 
@@ -24,6 +25,8 @@ class LimitedPush(Generic[Transaction]):
     consumer: str
     delivery: Delivery
     limits: Limits
+    # An endpoint does not know consign's timeout.
+    timeout: float | None
     runs: Runs[Transaction]
     markers: Markers[Transaction]
     judge: Judge[Transaction]
@@ -89,7 +92,7 @@ class LimitedPush(Generic[Transaction]):
             return self._record_failure(run, error, self.judge.attempt(delivery, error))
 
         if result.outcome == Outcome.DUPLICATE:
-            self._record(lambda: self.runs.end(run, has_callback=False))
+            self._record(lambda: self.runs.end(run, keeps_row=False))
         return result
 
     def _record_failure(self, run: Run, error: Exception, result: Result) -> Result:
@@ -99,10 +102,12 @@ class LimitedPush(Generic[Transaction]):
             self._record(lambda: self.runs.fail(run, counts=False))
             return result
 
+        # consign may no longer wait for an overdue run. Without the row, its next push would start anew.
+        is_overdue = time.monotonic() - run.began_at >= (self.timeout or LEASE_SECONDS)
         is_rejected = result.action == "reject"
         wants_callback = isinstance(error, Reject) and not isinstance(error, Conflict | PartlyApplied)
         if is_rejected and not (wants_callback and self._has_callback):
-            self._record(lambda: self.runs.end(run, has_callback=False))
+            self._record(lambda: self.runs.end(run, keeps_row=wants_callback and is_overdue))
             return result
 
         if not is_rejected and run.number < self.limits.attempts:
@@ -110,7 +115,7 @@ class LimitedPush(Generic[Transaction]):
             wait = self.limits.wait_after(run.number, self.delivery.message.type)
             return Result(Outcome.FAILED, result.reason, error, wait, Answer.RETRY, run.number == 1)
 
-        if not self._record(lambda: self.runs.end(run, self._has_callback)):
+        if not self._record(lambda: self.runs.end(run, keeps_row=self._has_callback or is_overdue)):
             # The row is unreachable, or gone as after a COMMIT whose reply was lost. The next push decides.
             return Result(Outcome.FAILED, result.reason, error, 0, Answer.RETRY, is_notable=True)
         count = "1 attempt" if run.number == 1 else f"{run.number} attempts"

@@ -55,7 +55,7 @@ class NoRun(Enum):
     CRASHED = auto()
     """The runs are used up, and the last one has recorded no result."""
     ENDING = auto()
-    """The runs have ended, and the give-up callback has not committed yet."""
+    """The runs have ended, but the give-up callback has not committed, or consign has missed the answer."""
     GIVEN_UP = auto()
     """The give-up callback has committed."""
 
@@ -90,7 +90,7 @@ class Runs(Generic[Transaction]):
             elif state == _GIVEN_UP:
                 return NoRun.GIVEN_UP
             elif state == _ENDING or begun >= attempts:
-                self._end(transaction, Run(key, begun, state), has_callback)
+                self._end(transaction, Run(key, begun, state), keeps_row=has_callback)
                 return NoRun.ENDING if state == _ENDING else NoRun.CRASHED
 
             run = Run(key, begun + 1, _RUNNING + secrets.token_hex(16))
@@ -108,10 +108,10 @@ class Runs(Generic[Transaction]):
                 transaction, Run(run.key, run.number if counts else run.number - 1, _FAILED), run.state
             )
 
-    def end(self, run: Run, has_callback: bool) -> bool:
+    def end(self, run: Run, keeps_row: bool) -> bool:
         """Allows no further run. Returns false if the run has lost the key."""
         with self._transaction() as transaction:
-            return self._end(transaction, run, has_callback)
+            return self._end(transaction, run, keeps_row)
 
     def take(self, transaction: Transaction, run: Run) -> bool:
         """Deletes the row if the run still has the key. The row's lock then replaces the lease."""
@@ -172,8 +172,8 @@ class Runs(Generic[Transaction]):
             raise KeyHeldError
         return 0, _FAILED, False
 
-    def _end(self, transaction: Transaction, run: Run, has_callback: bool) -> bool:
-        if has_callback:
+    def _end(self, transaction: Transaction, run: Run, keeps_row: bool) -> bool:
+        if keeps_row:
             return self._update(transaction, Run(run.key, run.number, _ENDING), run.state)
         return self.take(transaction, run)
 
