@@ -55,19 +55,35 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 		// Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
 		message := Message{r.Header.Get("webhook-id"), eventType, body}
 		result := in.receive(r.Context(), message, pushedHeaders(r.Header), true)
-		switch result.Action() {
-		case Ack:
-			w.WriteHeader(http.StatusNoContent)
-		case Reject:
-			http.Error(w, result.Reason, http.StatusUnprocessableEntity)
-		case Retry:
-			var later *RetryLaterError
-			if errors.As(result.Err, &later) || errors.Is(result.Err, errMarkerLocked) {
-				w.Header().Set("Retry-After", fmt.Sprintf("%.0f", math.Ceil(result.RetryAfter.Seconds())))
-			}
-			http.Error(w, result.Reason, http.StatusInternalServerError)
-		}
+		answer(w, result)
 	}), nil
+}
+
+// answer writes the response to a push. Consign-Result decides whether consign counts the attempt.
+func answer(w http.ResponseWriter, result Result) {
+	if result.Action() == Ack {
+		w.WriteHeader(http.StatusNoContent)
+		return
+	}
+
+	status, kind := http.StatusInternalServerError, "error"
+	var later *RetryLaterError
+	switch {
+	case result.Action() == Reject:
+		status, kind = http.StatusUnprocessableEntity, "rejected"
+	case errors.As(result.Err, &later):
+		kind = "later"
+	case errors.Is(result.Err, errMarkerLocked):
+		kind = "busy"
+	case result.databaseFailing:
+		kind = "unavailable"
+	}
+
+	w.Header().Set("Consign-Result", kind)
+	if kind == "later" || kind == "busy" {
+		w.Header().Set("Retry-After", fmt.Sprintf("%.0f", math.Ceil(result.RetryAfter.Seconds())))
+	}
+	http.Error(w, result.Reason, status)
 }
 
 // pushedHeaders returns the event's own headers, which consign sends as a JSON object.

@@ -208,8 +208,8 @@ func (in *Inbox[Tx]) deliverAndCount(
 		if counts && probe(ctx, b, in.insertThrowaway) == nil {
 			result = in.countFailure(ref, result)
 		} else if pushed && op.run != nil && !op.started && !expired && probe(ctx, b, in.insertThrowaway) != nil {
-			// consign counts no attempt for this text.
 			result.Reason += ", and the database is failing"
+			result.databaseFailing = true
 		}
 	}
 	if result.Action() != Retry {

@@ -39,6 +39,8 @@ type Result struct {
 	Err error
 	// RetryAfter is how long to wait before the next attempt, if the action is Retry.
 	RetryAfter time.Duration
+
+	databaseFailing bool
 }
 
 // Action returns what a broker loop must do with the message.

@@ -324,6 +324,7 @@ public final class Inbox {
         private final boolean pushed;
         private Marker marker;
         private boolean hasStarted;
+        private boolean isDatabaseFailing;
 
         Delivery(String id, String type, byte[] body, Map<String, ?> headers, boolean pushed) {
             this.id = id == null || id.isEmpty() ? null : id;
@@ -354,6 +355,10 @@ public final class Inbox {
                 case CONFLICT -> refuse(Outcome.CONFLICT, new ConflictException());
                 case PARTLY_APPLIED -> refuse(Outcome.REJECTED, new PartlyAppliedException(null));
             };
+        }
+
+        boolean isDatabaseFailing() {
+            return isDatabaseFailing;
         }
 
         private <T> JdbcTask<Exception> prepare(Registration<T> registration, String json) {
@@ -429,6 +434,7 @@ public final class Inbox {
             String reason = error instanceof UnknownTypeException ? error.getMessage()
                 : (hasStarted ? "the handler failed (" : "the transaction failed (") + describe(error) + ")";
             if (outage != null) {
+                isDatabaseFailing = true;
                 reason += ", and the database is failing (" + describe(outage) + ")";
             }
             // With a final marker, as after a lost COMMIT, the next attempt is a duplicate.

@@ -25,7 +25,7 @@ final class LockWait {
     private static final Set<String> TIMEOUTS = Set.of("55P03", "1205");
     private static final Duration RETRY_DELAY = Duration.ofSeconds(15);
 
-    private static final class MarkerLockedException extends RetryLaterException {
+    static final class MarkerLockedException extends RetryLaterException {
         private static final long serialVersionUID = 1L;
 
         MarkerLockedException(SQLException cause) {

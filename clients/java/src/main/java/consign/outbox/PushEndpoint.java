@@ -77,18 +77,34 @@ final class PushEndpoint {
             return new Reply(401, "the timestamp is more than five minutes off");
         }
         String type = URLDecoder.decode(encodedType.replaceAll("%(?!\\p{XDigit}{2})", "%25"), UTF_8);
-        var result = inbox.receive(inbox.new Delivery(id, type, body, eventHeaders(json), true));
+        var delivery = inbox.new Delivery(id, type, body, eventHeaders(json), true);
+        var result = inbox.receive(delivery);
         int status = switch (result.action()) {
             case ACK -> 204;
             case REJECT -> 422;
             case RETRY -> 500;
         };
         var reply = new Reply(status, Objects.requireNonNullElse(result.reason(), ""));
+        if (status != 204) {
+            reply.headers().put("Consign-Result", failureKind(result, delivery));
+        }
         if (status == 500 && result.error() instanceof RetryLaterException later) {
             long seconds = later.delay().getSeconds() + (later.delay().getNano() > 0 ? 1 : 0);
             reply.headers().put("Retry-After", Long.toString(seconds));
         }
         return reply;
+    }
+
+    /** Returns the value of Consign-Result, which decides whether consign counts the attempt. */
+    private static String failureKind(Result result, Inbox.Delivery delivery) {
+        if (result.action() == Result.Action.REJECT) {
+            return "rejected";
+        } else if (result.error() instanceof LockWait.MarkerLockedException) {
+            return "busy";
+        } else if (result.error() instanceof RetryLaterException) {
+            return "later";
+        }
+        return delivery.isDatabaseFailing() ? "unavailable" : "error";
     }
 
     /** Returns the event's own headers, which consign sends as a JSON object. */
