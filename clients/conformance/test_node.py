@@ -34,6 +34,19 @@ def test_guards_nesting_and_inputs(service: Service) -> None:
         database.execute("DELETE FROM account WHERE id >= 1000")
 
 
+@pytest.mark.full
+@pytest.mark.only(language="node", database="postgres")
+def test_each_library_explains_a_transaction_that_ended_for_idleness(service: Service) -> None:
+    variant = service.variant
+    command, url = variant.launch(variant, service.database.url)
+
+    variant.program.run(
+        [command[0], "--test-force-exit", *command[1:], "test-idle"],
+        DATABASE_URL=f"{url}?idle_in_transaction_session_timeout=1000",
+        SCHEMA=service.schema,
+    )
+
+
 @pytest.mark.only(language="node")
 def test_worker_finds_the_database_of_each_library(service: Service, tmp_path: Path) -> None:
     """A worker delivers every event of its outbox, so it needs a database of its own."""
@@ -56,6 +69,7 @@ def test_worker_finds_the_database_of_each_library(service: Service, tmp_path: P
 
 def test_worker_prints_the_same_config_as_in_python(tmp_path: Path) -> None:
     options: dict[str, Any] = {"concurrency": 3, "ordered": True, "timeout_seconds": 90, "retention_days": 9}
+    options |= {"own_connections": 3, "handlers": {"Job": {"timeout_seconds": 30}, "Other": {"task": True}}}
     variants: list[dict[str, Any]] = [{}, options, {"ordered": False}]
     configs = []
 
@@ -79,6 +93,13 @@ def test_worker_derives_the_url_from_the_settings_of_knex_and_typeorm() -> None:
     FULL_PROGRAM.prepare()
 
     FULL_PROGRAM.run(["node", "--test-force-exit", "dist/urls.test.js"])
+
+
+@pytest.mark.full
+def test_sentry_gets_a_failure_without_any_option() -> None:
+    FULL_PROGRAM.prepare()
+
+    FULL_PROGRAM.run(["node", "dist/sentry.test.js"])
 
 
 @pytest.mark.full

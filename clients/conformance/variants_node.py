@@ -40,10 +40,13 @@ FULL_PROGRAM = Project(
 )
 
 
+def prisma_timeouts(url: URL) -> str:
+    """Prisma's MySQL driver waits only a second for a connection, too short on a busy machine."""
+    return "?connectTimeout=60000&acquireTimeout=90000" if url.get_backend_name() == "mysql" else ""
+
+
 def launch(variant: Variant, url: URL) -> tuple[Command, str]:
-    # Prisma's MySQL driver waits only a second for a connection, too short on a busy machine.
-    is_impatient = url.get_backend_name() == "mysql" and variant.library == "prisma"
-    timeouts = "?connectTimeout=60000&acquireTimeout=90000" if is_impatient else ""
+    timeouts = prisma_timeouts(url) if variant.library == "prisma" else ""
     return ["node", "dist/program.js", variant.library], plain_url(url) + timeouts
 
 
@@ -64,5 +67,12 @@ def encoded_url(url: URL) -> str:
     return plain_url(url).replace(" ", "%20")
 
 
-# The program uses pg or mysql2. test_node.py runs a worker on each of the other libraries.
-WORKERS = [Program("node", "plain", PROGRAM, ["node", "dist/worker.js"], encoded_url, is_main=True)]
+def prisma_url(url: URL) -> str:
+    return encoded_url(url) + prisma_timeouts(url)
+
+
+# `plain` is pg or mysql2. test_node.py runs a worker and tasks on each of the other libraries.
+WORKERS = [
+    Program("node", "plain", PROGRAM, ["node", "dist/worker.js"], encoded_url, is_main=True),
+    Program("node", "prisma", PROGRAM, ["node", "dist/worker.js"], prisma_url, {"LIBRARY": "prisma"}),
+]

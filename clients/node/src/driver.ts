@@ -17,6 +17,8 @@ export interface Driver<Tx> {
    * isolation level if this function does not declare that parameter.
    */
   transaction<T>(work: (tx: Tx) => Promise<T>, isolation?: Isolation): Promise<T>;
+  /** @internal Like `transaction`, for a library whose own time limit would end a handler's transaction. */
+  untimedTransaction?<T>(work: (tx: Tx) => Promise<T>, isolation?: Isolation): Promise<T>;
   /**
    * Set this if `transaction` throws when PostgreSQL answers COMMIT with a rollback. Otherwise the store
    * finds an aborted transaction with one more statement.
@@ -27,7 +29,10 @@ export interface Driver<Tx> {
   isInTransaction(tx: Tx): boolean | Promise<boolean>;
   /** Runs a statement, and returns the rows of a SELECT. */
   query(tx: Tx, sql: string, values: Value[]): Promise<Record<string, unknown>[]>;
-  /** Runs an INSERT or UPDATE, and returns the number of rows. It saves the inbox a statement per message. */
+  /**
+   * Runs an INSERT, UPDATE or DELETE, and returns the number of rows. It saves the inbox a statement per message,
+   * and `cancel` needs it.
+   */
   execute?(tx: Tx, sql: string, values: Value[]): Promise<number>;
   /**
    * @internal Runs a SELECT outside any transaction. It is for a library that ends a transaction by itself after

@@ -3,9 +3,15 @@
 // Prisma's own codes for a lost connection, a timeout and a deadlock.
 const PRISMA_CODES = /^P(1\d{3}|2024|2028|2034|2037)$/;
 const CAUSES_MAX = 16;
+// A missing table on PostgreSQL, and a missing database or table on MySQL.
+const MISSING_TABLE = ["42P01", "1049", "1146"];
+// A missing privilege on PostgreSQL, and for a database, a table or a column on MySQL.
+const ACCESS_DENIED = ["42501", "1044", "1142", "1143"];
 
 interface DriverError {
   code?: unknown;
+  message?: unknown;
+  stack?: unknown;
   severity?: string;
   errno?: number;
   sqlState?: string;
@@ -24,6 +30,14 @@ export function databaseCode(error: unknown): string | undefined {
   return undefined;
 }
 
+export function isMissingTable(error: unknown): boolean {
+  return MISSING_TABLE.includes(databaseCode(error) ?? "");
+}
+
+export function isAccessDenied(error: unknown): boolean {
+  return ACCESS_DENIED.includes(databaseCode(error) ?? "");
+}
+
 /** Names the class of the root cause, and the database's code. It omits the text, which may quote data. */
 export function errorKind(error: unknown): string {
   const root = causes(error).findLast((each) => "stack" in each);
@@ -32,7 +46,8 @@ export function errorKind(error: unknown): string {
   return code ? `${name}, database error ${code}` : name;
 }
 
-function causes(error: unknown): DriverError[] {
+/** Returns the error and its causes, the root cause last. */
+export function causes(error: unknown): DriverError[] {
   const chain: DriverError[] = [];
   while (typeof error === "object" && error !== null && chain.length < CAUSES_MAX) {
     const each: DriverError = error;

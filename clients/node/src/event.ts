@@ -1,4 +1,4 @@
-// Turns an event into the INSERT for the outbox.
+// The statements that write an event to the outbox, and cancel it.
 import { randomUUID } from "node:crypto";
 import { createRequire } from "node:module";
 import type * as OpenTelemetry from "@opentelemetry/api";
@@ -10,9 +10,10 @@ const HEADERS_BYTES_MAX = 8192;
 const DELAY_MS_MAX = 365 * 24 * 60 * 60 * 1000;
 
 // The database's clock decides, as it does for the relay.
+const NOW = { postgres: "statement_timestamp()", mysql: "NOW(6)" };
 const AFTER_MICROSECONDS = {
-  postgres: "statement_timestamp() + CAST(? AS DOUBLE PRECISION) * INTERVAL '1 microsecond'",
-  mysql: "NOW(6) + INTERVAL ? MICROSECOND",
+  postgres: `${NOW.postgres} + CAST(? AS DOUBLE PRECISION) * INTERVAL '1 microsecond'`,
+  mysql: `${NOW.mysql} + INTERVAL ? MICROSECOND`,
 };
 
 export interface OutboxEvent {
@@ -62,6 +63,16 @@ export function eventInsert(id: string, event: OutboxEvent, dialect: Dialect): [
   const values = columns.map((column) => (column === "available_at" ? AFTER_MICROSECONDS[dialect] : "?"));
   const sql = `INSERT INTO @outbox_event (${columns.join(", ")}) VALUES (${values.join(", ")})`;
   return [sql, Object.values(row)];
+}
+
+/**
+ * Locks one row, by its primary key. A retry, or an event that waits for an earlier one of its aggregate, also has
+ * a time in the future. But then a relay has set `attempts`, `last_outcome` or `consign_delay`.
+ */
+export function cancelUpdate(dialect: Dialect): string {
+  return `UPDATE @outbox_event SET status = 'DISCARDED', last_outcome = 'discarded'
+    WHERE event_id = ? AND status = 'NEW' AND available_at > ${NOW[dialect]}
+      AND attempts = 0 AND last_outcome IS NULL AND consign_delay IS NULL`;
 }
 
 /**

@@ -21,7 +21,9 @@ export interface Failure {
 }
 
 /** `shared` is a retry beyond the limit, because other messages fail in the same way. */
-export type Verdict = { action: "retry" | "shared"; delayMs: number } | { action: "reject"; count: number };
+export type Verdict =
+  | { action: "retry" | "shared"; delayMs: number; isFirst: boolean }
+  | { action: "reject"; count: number };
 
 export class Failures {
   readonly firstDelayMs: number;
@@ -48,12 +50,12 @@ export class Failures {
     const now = performance.now();
     const previous = this.#counts.get(id) ?? { count: 0, dueAt: now };
     // A loop that ignores the delay must not use up the attempts sooner.
-    if (now < previous.dueAt) return { action: "retry", delayMs: Math.ceil(previous.dueAt - now) };
+    if (now < previous.dueAt) return { action: "retry", delayMs: Math.ceil(previous.dueAt - now), isFirst: false };
     const count = previous.count + 1;
     if (count >= this.#attemptsMax && !isShared) return { action: "reject", count };
     const delayMs = Math.min(this.firstDelayMs * 2 ** previous.count, this.#delayMaxMs);
     remember(this.#counts, id, { count, dueAt: now + delayMs }, ENTRIES_MAX);
-    return { action: count >= this.#attemptsMax ? "shared" : "retry", delayMs };
+    return { action: count >= this.#attemptsMax ? "shared" : "retry", delayMs, isFirst: count === 1 };
   }
 
   /** Forgets a message that was acknowledged or rejected. */

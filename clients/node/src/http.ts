@@ -7,6 +7,8 @@ import { unescape } from "node:querystring";
 import { PAYLOAD_BYTES_MAX } from "./event.js";
 import { textHeaders } from "./headers.js";
 import type { Inbox } from "./inbox.js";
+import { isDeadLetter, type Outcome } from "./outcome.js";
+import type { Push } from "./registry.js";
 
 const SECRET_BYTES_MIN = 24;
 const CLOCK_SKEW_SECONDS_MAX = 300;
@@ -72,7 +74,7 @@ export function expressHandler<Tx>(
 export function endpoint<Tx>(
   inbox: Inbox<Tx>,
   secret: string,
-  admit: (type: string, handle: () => Promise<Reply>) => Promise<Reply> = (_, handle) => handle(),
+  admit: (type: string, handle: (push: Push) => Promise<Reply>) => Promise<Reply> = (_, handle) => handle({}),
 ) {
   const key = Buffer.from(/^whsec_([A-Za-z0-9+/]+=*)$/.exec(secret.trim())?.[1] ?? "", "base64");
   if (key.length < SECRET_BYTES_MIN) {
@@ -105,14 +107,16 @@ export function endpoint<Tx>(
     }
     const type = unescape(headers["consign-event-type"] ?? "");
     const message = { id, type, body, headers: eventHeaders(headers) };
-    return admit(type, async () => {
-      const result = await inbox.receive(message, true);
-      if (result.action === "ack") return reply(204, "");
-      if (result.action === "reject") return reply(422, result.reason);
-      if (result.retryAfterMs === undefined) return reply(500, result.reason);
-      return reply(500, result.reason, { "retry-after": String(Math.ceil(result.retryAfterMs / 1000)) });
-    });
+    return admit(type, async (push) => answer(await inbox.receive(message, push)));
   };
+}
+
+function answer(outcome: Outcome): Reply {
+  if (outcome.answer === "ack") return reply(204, "");
+
+  const headers: Record<string, string> = { "consign-result": outcome.answer };
+  if (outcome.delayMs !== undefined) headers["retry-after"] = String(Math.ceil(outcome.delayMs / 1000));
+  return reply(isDeadLetter(outcome) ? 422 : 500, outcome.reason, headers);
 }
 
 function isSigned(key: Buffer, signatures: string, ...content: (string | Uint8Array)[]): boolean {

@@ -1,57 +1,48 @@
-// An idempotent consumer: it checks a message, runs its handler once, and decides what a failure means.
-import { createHash } from "node:crypto";
+// An idempotent consumer: it takes each message to its handler or task, and reports how that has ended.
 import { Callers } from "./callers.js";
 import type { Isolation } from "./driver.js";
-import { errorKind } from "./errors.js";
-import { PAYLOAD_BYTES_MAX } from "./event.js";
+import { FailureLog } from "./failure-log.js";
 import { Failures, type RetryOptions } from "./failures.js";
 import { textHeaders } from "./headers.js";
-import { checkKey, fingerprintOf, Identity, type KeyOptions, parseWithoutRounding, withOutbox } from "./identity.js";
-import { decode, encode } from "./json.js";
-import { MarkerLockedError } from "./lock-wait.js";
-import { type Marker, Markers, PUSHED_SUFFIX } from "./markers.js";
-import { ConflictError, PartlyAppliedError, RejectError, type Result, RetryLaterError } from "./result.js";
-import { type Begin, Scope, type Work } from "./scope.js";
+import { checkKey, fingerprintOf } from "./identity.js";
+import { encode } from "./json.js";
+import { type Attempt, Judge } from "./judge.js";
+import { Markers, PUSHED_SUFFIX } from "./markers.js";
+import { type BrokerMessage, checkId, type Message, quote } from "./message.js";
+import { ack, failureOf, type Outcome, toResult } from "./outcome.js";
+import { Reasons } from "./reasons.js";
+import {
+  type Delivery,
+  type Handler,
+  type HandlerOptions,
+  noHandler,
+  type Push,
+  Registry,
+  type TaskOptions,
+} from "./registry.js";
+import type { Result } from "./result.js";
+import { Runner } from "./runner.js";
+import { Runs } from "./runs.js";
+import type { Begin } from "./scope.js";
 import type { JoinOptions, Store } from "./store.js";
+import type { Task } from "./task.js";
 import { type Logger, Warnings } from "./warnings.js";
 import { runWorker } from "./worker.js";
 import { main } from "./worker/main.js";
 import type { WorkerOptions } from "./worker/options.js";
 
 const NAME_CHARACTERS_MAX = 64 - PUSHED_SUFFIX.length;
-const MESSAGE_ID_BYTES_MAX = 255;
-const QUOTED_CHARACTERS_MAX = 80;
-
-export interface Message {
-  id: string | null | undefined;
-  type: string | null | undefined;
-  body: Uint8Array;
-  /** Always set by the inbox, with lower-case names. A pushed message has only the event's. */
-  headers?: Readonly<Record<string, string>>;
-}
-
-/** The headers may be those of a broker's client: the handler gets bytes and numbers as text. */
-export type BrokerMessage = Omit<Message, "headers"> & { headers?: object | null };
-
-/** Makes the business change in `tx`, which stops working when the handler returns or throws. */
-export type Handler<Tx, Payload> = (tx: Tx, payload: Payload, message: Message) => Promise<unknown>;
-
-export interface HandlerOptions<Payload> extends KeyOptions {
-  /** Validates the parsed JSON, as a zod schema does. If it throws, the message is rejected. */
-  schema?: { parse(payload: unknown): Payload };
-  /** Default: the inbox's. */
-  isolation?: Isolation;
-  /** Says that another type has the same key on purpose, so that only the first of the two is applied. */
-  sharedKey?: boolean;
-  /** Says that a payload may have none of the fingerprint's names. */
-  optionalFingerprint?: boolean;
-  /** Says that the handler may succeed without using its transaction. */
-  optionalTransaction?: boolean;
-}
 
 export interface InboxOptions extends RetryOptions {
   /** Receives warnings, and a line for each message that is not acknowledged. Default: the store's. */
   logger?: Logger;
+  /**
+   * Gets each failure that is logged as an error: an event's first and its last, and one of `onGiveUp`. By default,
+   * the inbox passes these errors to Sentry, if the application has initialized it.
+   */
+  onError?: (error: unknown, message: Required<Message>) => unknown;
+  /** Adds an error's message, which may quote a payload, to the reason that consign stores. */
+  errorMessages?: boolean;
   /** The isolation level of the inbox's transactions. Default: the database's setting. */
   isolation?: Isolation;
   /** Acknowledges a message whose type has no handler. By default, that message fails. */
@@ -72,31 +63,17 @@ export interface OnceOptions<Tx> extends JoinOptions<Tx> {
   optionalTransaction?: boolean;
 }
 
-interface Registration<Tx> {
-  options: HandlerOptions<unknown>;
-  identity: Identity;
-  begin: Begin<Tx>;
-  handler: Handler<Tx, unknown>;
-}
-
-/** A valid message. */
-interface Delivery<Tx> {
-  marker: Marker;
-  begin: Begin<Tx>;
-  work: Work<Tx, unknown>;
-}
-
-class UnknownTypeError extends Error {
-  override name = "UnknownTypeError";
-}
-
 /** An idempotent consumer. If you write consign's config, `name` is that of its `[[consumer]]`. */
 export class Inbox<Tx> {
   /** @internal */
   readonly markers: Markers<Tx>;
-  readonly #handlers = new Map<string, Registration<Tx>>();
+  /** @internal */
+  readonly registry: Registry<Tx>;
   readonly #callers = new Callers();
   readonly #failures: Failures;
+  readonly #judge: Judge<Tx>;
+  readonly #runner: Runner<Tx>;
+  readonly #log: FailureLog;
   readonly #warnings: Warnings;
   readonly #begin: Begin<Tx>;
   readonly #skipsUnknownTypes: boolean;
@@ -115,7 +92,13 @@ export class Inbox<Tx> {
     this.#begin = store.begin(options.isolation);
     this.#skipsUnknownTypes = options.skipUnknownTypes ?? false;
     this.#around = options.around;
+
+    const reasons = new Reasons(options.errorMessages ?? false);
     this.markers = new Markers(store, this.#warnings, name);
+    this.registry = new Registry(name, store, options.isolation, (text) => this.#warn(text));
+    this.#log = new FailureLog(name, this.logger, options.onError);
+    this.#judge = new Judge(this.markers, this.#failures, reasons);
+    this.#runner = new Runner(name, this.markers, new Runs(store, this.markers, name), reasons, this.#log);
   }
 
   /** @internal */
@@ -128,24 +111,20 @@ export class Inbox<Tx> {
     return !this.#around;
   }
 
-  /** Registers the handler of one event type. */
-  on<Payload = unknown>(type: string, options: HandlerOptions<Payload>, handler: Handler<Tx, Payload>): this {
-    if (typeof options !== "object" || typeof handler !== "function") {
-      throw new TypeError(`inbox.on needs options before the handler: write inbox.on("${type}", {}, handler)`);
-    }
-    if (this.#handlers.has(type)) {
-      throw new Error(`consumer "${this.name}" already has a handler for "${type}"`);
-    }
-    const identity = new Identity(options);
-    const begin = options.isolation ? this.store.begin(options.isolation) : this.#begin;
-    for (const [otherType, other] of this.#handlers) {
-      if (options.sharedKey || other.options.sharedKey || !identity.collidesWith(other.identity)) continue;
-      throw new Error(
-        `consumer "${this.name}": "${otherType}" and "${type}" can have the same key "${options.key}", so a ` +
-          "message of one type would hide that of the other: name the operation in each key, or set sharedKey",
-      );
-    }
-    this.#handlers.set(type, { options, identity, begin, handler: handler as Handler<Tx, unknown> });
+  /** Registers the handler of one event type. A handler runs in a transaction, so use it for database changes. */
+  on<Payload = unknown>(type: string, options: HandlerOptions<Payload, Tx>, handler: Handler<Tx, Payload>): this {
+    const run = handler as Handler<Tx, unknown>;
+    this.registry.add(type, options as HandlerOptions<unknown, Tx>, { kind: "handler", run });
+    return this;
+  }
+
+  /**
+   * Registers the task of one event type. A task runs without a transaction, so use it for calls to other services.
+   * It needs a worker or an endpoint: `handle` does not run it.
+   */
+  task<Payload = unknown>(type: string, options: TaskOptions<Payload, Tx>, task: Task<Tx, Payload>): this {
+    const run = task as Task<Tx, unknown>;
+    this.registry.add(type, options as TaskOptions<unknown, Tx>, { kind: "task", run });
     return this;
   }
 
@@ -168,8 +147,8 @@ export class Inbox<Tx> {
   }
 
   /** Applies a message from your own broker loop. `action` says what to do with it. Never throws. */
-  handle(message: BrokerMessage): Promise<Result> {
-    return this.receive(message, false);
+  async handle(message: BrokerMessage): Promise<Result> {
+    return toResult(await this.receive(message), this.#failures.firstDelayMs);
   }
 
   /**
@@ -187,210 +166,95 @@ export class Inbox<Tx> {
     const marker = { name: this.name, key: checkKey(key), id: checkId(options.id), fingerprint };
     const sources = this.#callers.collision(key, work);
     if (sources) {
+      const both = sources.map((source) => quote(source)).join(" and ");
       this.#warn(
-        `once() got the same key with two functions, ${sources.map(quote).join(" and ")}, so only one of them ` +
-          "runs: name the operation in each key, or pass the same function",
+        `once() got the same key with two functions, ${both}, so only one of them runs: name the operation in each ` +
+          "key, or pass the same function",
       );
     }
-    const tx = options.tx ?? undefined; // JavaScript programs also pass null
-    this.store.checkJoin({ ...options, tx });
+    // JavaScript programs also pass null.
+    const tx = this.store.chooseJoin({ ...options, tx: options.tx ?? undefined });
     const begin = tx === undefined ? this.#begin : await this.store.join(tx);
     // The work may use the transaction that was passed, which the store cannot watch.
     const isWatched = options.tx === undefined && !options.optionalTransaction;
-    const watched = isWatched ? this.#watch("the work of once()", work) : work;
+    const watched = isWatched ? (own: Tx) => this.registry.watch("the work of once()", own, work) : work;
     return this.markers.apply(marker, begin, tx !== undefined, watched);
   }
 
-  /** @internal */
-  async receive(message: BrokerMessage, pushed: boolean): Promise<Result> {
-    const result = await this.#attemptInHook(message, pushed);
-    if (result.action !== "ack") {
-      const line = `consumer "${this.name}": ${result.action} message ${quote(message.id)}: ${result.reason}`;
-      this.#warnings.logger.warn(line, result.error);
+  /** @internal Without `push`, the message is from the application's own loop. */
+  async receive(received: BrokerMessage, push?: Push): Promise<Outcome> {
+    const message = { ...received, headers: {} };
+    if (this.skips(message)) return { ...ack(true), reason: `skipped: ${noHandler(message)}` };
+
+    let outcome: Outcome;
+    try {
+      message.headers = textHeaders(received.headers ?? {});
+      outcome = await this.#attemptInHook(message, push);
+    } catch (error) {
+      outcome = await this.#judge.afterError({ message, isPushed: Boolean(push) }, error);
     }
-    return result;
+    this.#log.record(message, outcome);
+
+    const failure = failureOf(outcome);
+    if (failure) push?.onException?.(failure.error);
+    return outcome;
+  }
+
+  /** @internal */
+  skips({ type }: Message): boolean {
+    return this.#skipsUnknownTypes && !this.registry.has(type ?? "");
   }
 
   /** @internal */
   logRefusal(reason: string): void {
-    this.#warnings.logger.warn(`consumer "${this.name}": refused a push, because ${reason}`);
+    this.logger.warn(`consumer "${this.name}": refused a push, because ${reason}`);
   }
 
-  async #attemptInHook(message: BrokerMessage, pushed: boolean): Promise<Result> {
-    if (!this.#around || this.#skips(message)) return this.#attempt(message, pushed);
-    let result: Promise<Result> | undefined;
+  async #attemptInHook(message: Required<Message>, push: Push | undefined): Promise<Outcome> {
+    if (!this.#around) return this.#attempt(message, push);
+    let outcome: Promise<Outcome> | undefined;
     try {
-      await this.#around({ ...message, headers: textHeaders(message.headers ?? {}) }, async () => {
-        result = this.#attempt(message, pushed);
-        await result;
+      await this.#around({ ...message, headers: { ...message.headers } }, async () => {
+        outcome = this.#attempt(message, push);
+        await outcome;
       });
-      if (!result) throw new Error("the around hook returned without calling attempt()");
-      return await result;
+      if (!outcome) throw new Error("the around hook returned without calling attempt()");
+      return await outcome;
     } catch (error) {
-      if (error instanceof RejectError) {
-        return { action: "reject", outcome: "rejected", reason: error.message, error };
-      }
-      const reason = `the around hook failed (${errorKind(error)})`;
-      const usualDelayMs = pushed ? undefined : this.#failures.firstDelayMs;
-      const retryAfterMs = error instanceof RetryLaterError ? error.delayMs : usualDelayMs;
-      return { action: "retry", outcome: "failed", reason, error, retryAfterMs };
+      return this.#judge.afterHookError({ message, isPushed: Boolean(push) }, error);
     }
   }
 
-  #skips({ type }: BrokerMessage): boolean {
-    return this.#skipsUnknownTypes && !this.#handlers.has(type ?? "");
-  }
-
-  async #attempt(message: BrokerMessage, pushed: boolean): Promise<Result> {
-    let marker: Marker | undefined;
-    let result: Result;
+  async #attempt(message: Required<Message>, push: Push | undefined): Promise<Outcome> {
+    const attempt: Attempt = { message, isPushed: Boolean(push) };
+    let outcome: Outcome;
     try {
-      const delivery = this.prepare(message, pushed);
-      if (!delivery) return { action: "ack", outcome: "applied", reason: `skipped: ${noHandler(message)}` };
-      marker = delivery.marker;
-      const hasRun = await this.markers.apply(marker, delivery.begin, false, delivery.work);
-      result = { action: "ack", outcome: hasRun ? "applied" : "duplicate" };
+      const delivery = this.registry.prepare(message, push);
+      attempt.marker = delivery.marker;
+      outcome = await this.#deliver(delivery, attempt.isPushed);
     } catch (error) {
-      result = await this.#judge(message, marker, error, pushed);
+      outcome = await this.#judge.afterError(attempt, error);
     }
-    if (result.action !== "retry")
-      this.#failures.settle(subject(message, marker), result.outcome === "applied");
-    return result;
+
+    this.#judge.settle(attempt, outcome);
+    return outcome;
   }
 
-  /** @internal Returns `undefined` for a message to skip. */
-  prepare(received: BrokerMessage, pushed: boolean): Delivery<Tx> | undefined {
-    const type = received.type ?? "";
-    const registration = this.#handlers.get(type);
-    if (this.#skips(received)) return undefined;
-    const id = checkId(received.id);
-    if (!registration) throw new UnknownTypeError(noHandler(received));
-    const bytes = received.body.length;
-    if (bytes > PAYLOAD_BYTES_MAX) {
-      throw new RejectError(`the payload has ${bytes} bytes, but the limit is ${PAYLOAD_BYTES_MAX}`);
-    }
-    const { options, identity, begin, handler } = registration;
-    const notJson = "the payload is not valid JSON in UTF-8";
-    const json = orReject(notJson, () => decode(received.body));
-    const parsed = orReject(notJson, () => parseWithoutRounding(json));
-    const { key, fingerprint, comparesNothing } = identity.of(id, type, json);
-    const parse = () => (options.schema ? options.schema.parse(parsed) : parsed);
-    const payload = orReject("the payload is invalid for the handler", parse);
-    if (comparesNothing && !options.optionalFingerprint) {
-      this.#warn(
-        `a payload of "${type}" has none of the fingerprint's names (${options.fingerprint?.join(", ")}), ` +
-          "so a conflict would count as a duplicate: correct the names, or set optionalFingerprint",
-      );
-    }
-    const message = { ...received, headers: textHeaders(received.headers ?? {}) };
-    const work = (tx: Tx) => handler(tx, payload, message);
-    const name = pushed ? this.name + PUSHED_SUFFIX : this.name;
-    const isFromQueue = pushed && message.headers["consign-source"] === "queue";
-    const stored = withOutbox(fingerprint, message.headers["consign-outbox"]);
-    const ownId = pushed ? message.headers["consign-event-id"] : undefined;
-    return {
-      marker: { name, key, id, fingerprint: stored, isPushed: pushed, isFromQueue, ownId },
-      begin,
-      work: options.optionalTransaction ? work : this.#watch(`the handler of "${type}"`, work),
-    };
-  }
+  async #deliver(delivery: Delivery<Tx>, isPushed: boolean): Promise<Outcome> {
+    const { message, marker, begin, limit, code } = delivery;
+    if (limit && isPushed) return this.#runner.push({ ...delivery, limit });
 
-  /** Warns if the work succeeds without a statement, because it has probably written somewhere else. */
-  #watch(what: string, work: Work<Tx, unknown>): Work<Tx, unknown> {
-    return async (tx) => {
-      const root = Scope.current(this.store.driver)?.root;
-      const before = root?.statements;
-      await work(tx);
-      if (!this.store.driver.guard || root?.statements !== before) return;
-      this.#warn(
-        `${what} did not use its transaction, so a retry can repeat its effects: write through tx, or set ` +
-          "optionalTransaction",
-      );
-    };
-  }
-
-  async #judge(
-    message: BrokerMessage,
-    marker: Marker | undefined,
-    error: unknown,
-    pushed: boolean,
-  ): Promise<Result> {
-    const reject = (reason: string): Result => ({ action: "reject", outcome: "rejected", reason, error });
-    const retry = (
-      reason: string,
-      retryAfterMs = pushed ? undefined : this.#failures.firstDelayMs,
-    ): Result => {
-      return { action: "retry", outcome: "failed", reason, error, retryAfterMs };
-    };
-    if (error instanceof ConflictError) {
-      return { action: "reject", outcome: "conflict", reason: error.message, error };
+    if (code.kind === "task") {
+      const reason = `"${message.type}" is a task, which handle() cannot run: use a worker or an endpoint`;
+      return { answer: "error", reason, error: new Error(reason) };
     }
-    if (error instanceof MarkerLockedError) return retry(error.message, error.delayMs);
-    const isRejection = error instanceof RejectError;
-    if (error instanceof PartlyAppliedError || (isRejection && !marker)) return reject(error.message);
-    const probe = await this.markers.probe(marker);
-    if (probe === "provisional") return reject(new PartlyAppliedError().message);
-    if (isRejection) return reject(error.message);
-    if (error instanceof RetryLaterError) return retry(error.message, error.delayMs);
-    const kind = errorKind(error);
-    if (probe === "unavailable") return retry(`the database is failing (${kind})`);
-    const reason = error instanceof UnknownTypeError ? error.message : `the attempt failed (${kind})`;
-    // consign counts the attempts of a pushed message. A final marker makes the next attempt a duplicate.
-    if (pushed || probe === "final") return retry(reason);
-    const verdict = this.#failures.record({ ...subject(message, marker), kind });
-    switch (verdict.action) {
-      case "retry":
-        return retry(reason, verdict.delayMs);
-      case "shared":
-        return retry(
-          `${reason}; the failure is shared with other messages, so it is retried`,
-          verdict.delayMs,
-        );
-      case "reject":
-        return reject(`${reason}; the message has failed ${verdict.count} times`);
+    if (limit) {
+      this.#warn(`attempts, backoffMs and onGiveUp of "${message.type}" apply only to pushes, so handle() ignores them`);
     }
+    return ack(await this.markers.apply(marker, begin, false, (tx) => code.run(tx)));
   }
 
   #warn(text: string): void {
     this.#warnings.once(`consumer "${this.name}": ${text}`);
-  }
-}
-
-/** Identifies a message for the count of its failures. Without a handler, it has no business key. */
-function subject(
-  { id, type, body }: BrokerMessage,
-  marker: Marker | undefined,
-): { type: string; key: string } {
-  return {
-    type: (type ?? "").slice(0, MESSAGE_ID_BYTES_MAX),
-    key:
-      marker?.key ??
-      (id ||
-        createHash("sha256")
-          .update(body ?? "")
-          .digest("hex")),
-  };
-}
-
-function checkId(id: string | null | undefined): string | null {
-  if (id && (Buffer.byteLength(id) > MESSAGE_ID_BYTES_MAX || id.includes("\0"))) {
-    throw new RejectError(`the message id is not text of up to ${MESSAGE_ID_BYTES_MAX} bytes without NUL`);
-  }
-  return id || null;
-}
-
-function noHandler({ type }: BrokerMessage): string {
-  return `there is no handler for the event type ${quote(type)}`;
-}
-
-function quote(text: string | null | undefined): string {
-  return JSON.stringify(text?.slice(0, QUOTED_CHARACTERS_MAX) ?? null);
-}
-
-function orReject<T>(reason: string, read: () => T): T {
-  try {
-    return read();
-  } catch (cause) {
-    throw cause instanceof RejectError ? cause : new RejectError(reason, { cause });
   }
 }

@@ -8,18 +8,15 @@ export type { OutboxEvent } from "./event.js";
 export type { RetryOptions } from "./failures.js";
 export { expressHandler, fetchHandler, rawHandler, type Reply } from "./http.js";
 export type { KeyOptions } from "./identity.js";
-export {
-  type BrokerMessage,
-  type Handler,
-  type HandlerOptions,
-  Inbox,
-  type InboxOptions,
-  type Message,
-  type OnceOptions,
-} from "./inbox.js";
+export { Inbox, type InboxOptions, type OnceOptions } from "./inbox.js";
 export { rawJson, type RawJson } from "./json.js";
+export type { LimitOptions } from "./limit.js";
+export type { BrokerMessage, DeliveredMessage, Message } from "./message.js";
+export type { Handler, HandlerOptions, TaskOptions } from "./registry.js";
 export { ConflictError, PartlyAppliedError, RejectError, type Result, RetryLaterError } from "./result.js";
+export { UnfinishedRunError } from "./runner.js";
 export { type JoinOptions, Store, type StoreOptions, type TransactionOptions } from "./store.js";
+export { type Job, type Task, TaskStoppedError } from "./task.js";
 export type { Logger } from "./warnings.js";
 export { WorkerError } from "./worker/error.js";
 export type { WorkerOptions } from "./worker/options.js";

@@ -7,7 +7,7 @@
 // NAME. `handle` and `once` use NAME. So that a key is applied once on either path, an attempt also writes a *copy*
 // of its marker under the other name, where every version of the package finds it.
 import { randomBytes, randomUUID } from "node:crypto";
-import { databaseCode } from "./errors.js";
+import { isAccessDenied } from "./errors.js";
 import { isSameOperation, KEY_CHARACTERS_MAX } from "./identity.js";
 import { LIMITED_MYSQL_SELECT, limitedPostgresInsert, limitMysqlWait, throwIfLocked } from "./lock-wait.js";
 import { ConflictError, PartlyAppliedError } from "./result.js";
@@ -17,8 +17,7 @@ import type { Warnings } from "./warnings.js";
 
 export const PUSHED_SUFFIX = ":pushed";
 const PROVISIONAL = "partial:";
-// A missing privilege on PostgreSQL, and for a table or a column on MySQL.
-const ACCESS_DENIED = ["42501", "1142", "1143"];
+const MARKER_DELETED = "the marker was deleted while it was being read";
 const MARKER_LOST = "the transaction ended inside the handler: do not roll back or hide a database error";
 
 const OF_KEY = "consumer_name = ? AND business_key = ?";
@@ -43,6 +42,8 @@ export interface Marker {
   isFromQueue?: boolean;
   /** The event's own id, from which the id of a direct push can differ. */
   ownId?: string | undefined;
+  /** Names the message in errors. */
+  messageName?: string;
 }
 
 /** `unavailable` means that the database cannot store a marker now. */
@@ -76,7 +77,7 @@ export class Markers<Tx> {
     if (marker.isPushed && isMysql && !limitsSession) await this.#waitOutside(marker);
 
     // On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
-    const copy = { ...marker, name: otherName(marker), key: otherKey(marker) };
+    const copy = copyOf(marker);
     let other = marker.isFromQueue ? await begin((tx) => this.#read(tx, copy, NO_VERSION)) : undefined;
 
     // The snapshot of a joined MySQL transaction may be older than the marker.
@@ -125,9 +126,20 @@ export class Markers<Tx> {
       if (stored === undefined) throw error;
     }
 
-    if (stored === undefined) throw new Error("the marker was deleted while it was being read");
+    if (stored === undefined) throw new Error(MARKER_DELETED);
     checkDuplicate(marker, stored);
     return false;
+  }
+
+  /** Returns true if `apply` would not run its work. It does not see or wait for a marker that is not committed. */
+  async exists(tx: Tx, marker: Marker): Promise<boolean> {
+    if ((await this.#read(tx, marker)) !== undefined) return true;
+    return (await this.#read(tx, copyOf(marker), NO_VERSION)) !== undefined;
+  }
+
+  /** For a marker that `exists` has found. Like `apply`, it throws unless the message is a duplicate. */
+  async confirm(marker: Marker, begin: Begin<Tx>, isJoined: boolean): Promise<void> {
+    await this.apply(marker, begin, isJoined, () => Promise.reject(new Error(MARKER_DELETED)));
   }
 
   /** Finds out what a failed attempt has left, and whether the database works. */
@@ -150,7 +162,7 @@ export class Markers<Tx> {
       await begin((tx) => this.store.query(tx, UPDATE_NOTHING, [null, "", "", ""]));
       return true;
     } catch (error) {
-      if (!ACCESS_DENIED.includes(databaseCode(error) ?? "")) throw error;
+      if (!isAccessDenied(error)) throw error;
     }
     this.warnings.once(
       `consumer "${this.consumer}" cannot detect a partly applied message, because its account may not update ` +
@@ -165,7 +177,7 @@ export class Markers<Tx> {
     } catch (error) {
       throwIfLocked(error);
       // Before MySQL 8.0.22, a locking read needs more than the SELECT privilege.
-      if (!ACCESS_DENIED.includes(databaseCode(error) ?? "")) throw error;
+      if (!isAccessDenied(error)) throw error;
     }
   }
 
@@ -213,8 +225,13 @@ export class Markers<Tx> {
   }
 }
 
-function describe({ name, key, id }: Marker): string {
-  return `key ${JSON.stringify(key)} of consumer "${name}"${id ? ` (message ${JSON.stringify(id)})` : ""}`;
+function describe({ name, key, id, messageName }: Marker): string {
+  const message = messageName ?? (id && `message ${JSON.stringify(id)}`);
+  return `key ${JSON.stringify(key)} of consumer "${name}"${message ? ` (${message})` : ""}`;
+}
+
+function copyOf(marker: Marker): Marker {
+  return { ...marker, name: otherName(marker), key: otherKey(marker) };
 }
 
 /** Returns the key as the other path computes it, which would reject one that is too long. */

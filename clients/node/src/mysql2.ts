@@ -9,6 +9,9 @@ import { describeMysqlPool } from "./worker/mysql-url.js";
 const IN_TRANSACTION = 1;
 const AUTOCOMMIT = 2;
 
+/** The error that has closed a connection. mysql2's later errors do not say why it is closed. */
+const closedBy = new WeakMap<object, Error>();
+
 /** Returns a store on `mysql2/promise`. Its transaction is a connection on which BEGIN has run. */
 export function mysqlStore(pool: Pool, options?: StoreOptions): Store<Connection> {
   requireLibrary("mysql2", pool, "getConnection");
@@ -21,6 +24,8 @@ export function mysqlDriver(pool: Pool): Driver<Connection> {
     dialect: "mysql",
     async transaction(work, isolation) {
       const connection = await pool.getConnection();
+      const remember = (error: Error) => void (closedBy.has(connection) || closedBy.set(connection, error));
+      connection.on("error", remember);
       try {
         if (isolation) await connection.query(`SET TRANSACTION ISOLATION LEVEL ${isolation}`);
         await connection.beginTransaction();
@@ -34,6 +39,8 @@ export function mysqlDriver(pool: Pool): Driver<Connection> {
           () => connection.destroy(),
         );
         throw error;
+      } finally {
+        connection.off("error", remember);
       }
     },
     async isInTransaction(connection) {
@@ -42,6 +49,9 @@ export function mysqlDriver(pool: Pool): Driver<Connection> {
       return (serverStatus & (IN_TRANSACTION | AUTOCOMMIT)) !== AUTOCOMMIT;
     },
     async query(connection, sql, values) {
+      const closed = closedBy.get(connection);
+      if (closed) throw closed;
+
       // MySQL cannot prepare SAVEPOINT.
       const result = values.length > 0 ? connection.execute(sql, values) : connection.query(sql);
       const [rows] = (await result) as [ResultSetHeader | RowDataPacket[], unknown];

@@ -8,6 +8,9 @@ import { describePgPool } from "./worker/postgres-url.js";
 
 const NO_ACTIVE_TRANSACTION = "25P01";
 
+/** The error that has closed a connection. pg's later errors do not say why it is closed. */
+const closedBy = new WeakMap<object, Error>();
+
 /** Returns a store on node-postgres. Its transaction is a client on which BEGIN has run. */
 export function pgStore(pool: Pool, options?: StoreOptions): Store<ClientBase> {
   requireLibrary("pg", pool, "connect");
@@ -22,8 +25,8 @@ export function pgDriver(pool: Pool): Driver<ClientBase> {
     async transaction(work, isolation) {
       const client = await pool.connect();
       // Without a listener, a lost connection would end the process. The query that it affects still fails.
-      const ignore = () => {};
-      client.on("error", ignore);
+      const remember = (error: Error) => void (closedBy.has(client) || closedBy.set(client, error));
+      client.on("error", remember);
       let isBroken = false;
       try {
         await client.query(isolation ? `BEGIN ISOLATION LEVEL ${isolation}` : "BEGIN");
@@ -36,7 +39,7 @@ export function pgDriver(pool: Pool): Driver<ClientBase> {
         throw error;
       } finally {
         client.release(isBroken);
-        if (!isBroken) client.off("error", ignore);
+        if (!isBroken) client.off("error", remember);
       }
     },
     async isInTransaction(client) {
@@ -52,7 +55,11 @@ export function pgDriver(pool: Pool): Driver<ClientBase> {
         throw error;
       }
     },
-    query: async (client, sql, values) => (await client.query<Record<string, unknown>>(sql, values)).rows,
+    async query(client, sql, values) {
+      const closed = closedBy.get(client);
+      if (closed) throw closed;
+      return (await client.query<Record<string, unknown>>(sql, values)).rows;
+    },
     execute: async (client, sql, values) => (await client.query(sql, values)).rowCount ?? 0,
     describePool: () => describePgPool(pool),
     guard: (client, guard) =>

@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import { type Driver, type Guard, override } from "./driver.js";
+import { type Driver, type Guard, type Isolation, override } from "./driver.js";
 import { requireLibrary } from "./libraries.js";
 import { Scope } from "./scope.js";
 import { Store, type StoreOptions } from "./store.js";
@@ -40,6 +40,9 @@ const ISOLATIONS = {
   serializable: "Serializable",
 };
 
+/** Prisma needs a timeout, and this is the longest that Node's timers allow. */
+const NO_TIMEOUT_MS = 2 ** 31 - 1;
+
 const READ = /^(find|count|aggregate|groupBy)/;
 const MOVED_WRITE =
   "an extension has moved this write into another transaction, where it would commit by itself: give the " +
@@ -53,10 +56,13 @@ export function prismaStore<Tx extends RawClient>(
   requireLibrary("Prisma", prisma, "$transaction");
   const root = watchExtensions<Tx>(prisma, () => Scope.active(driver)?.fail(MOVED_WRITE));
   const queryRoot = (prisma as Partial<RawClient>).$queryRawUnsafe?.bind(prisma);
+  const isolated = (isolation?: Isolation) => isolation && { isolationLevel: ISOLATIONS[isolation] };
   const driver: Driver<Tx> = {
     dialect: options.dialect,
-    transaction: (work, isolation) =>
-      root.$transaction(work, isolation && { isolationLevel: ISOLATIONS[isolation] }),
+    transaction: (work, isolation) => root.$transaction(work, isolated(isolation)),
+    untimedTransaction: usesAccelerate(prisma)
+      ? undefined
+      : (work, isolation) => root.$transaction(work, { ...isolated(isolation), timeout: NO_TIMEOUT_MS }),
     // Prisma prepares every raw statement, but MySQL cannot prepare SAVEPOINT.
     savepoint: (tx, work) => (tx as Tx & Transactor<Tx>).$transaction(work),
     isInTransaction(tx) {
@@ -110,6 +116,11 @@ export function joiningClient<Client extends object, Tx extends RawClient>(
       });
     },
   });
+}
+
+/** The proxy of Prisma Accelerate has its own limit for a transaction, and refuses a longer timeout. */
+function usesAccelerate(prisma: object): boolean {
+  return Boolean((prisma as { _engineConfig?: { accelerateUrl?: string } })._engineConfig?.accelerateUrl);
 }
 
 /**

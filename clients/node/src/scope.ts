@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { findControl } from "./control.js";
 import type { Driver, Guard } from "./driver.js";
 import { databaseCode } from "./errors.js";
+import { IdleTime } from "./idle-time.js";
 
 export type Work<Tx, T> = (tx: Tx) => Promise<T>;
 /** Runs the work in a transaction or in a savepoint. */
@@ -31,6 +32,10 @@ export class Scope<Tx> implements Guard {
   statements = 0;
   /** Names the marker that commits with this scope, for the error of a step that comes too late. */
   marker: string | undefined;
+  /** Only the root measures it. */
+  readonly idleTime = new IdleTime();
+  /** Set while a test runs a task. The task's transactions, which would commit by themselves, join this scope. */
+  isJoinedByDefault = false;
   readonly root: Scope<Tx>;
   #isOpen = true;
   #hasThrown = false;
@@ -148,7 +153,7 @@ export class Scope<Tx> implements Guard {
     const sendInTurn = async () => {
       root.#requireIntact();
       try {
-        return await send(text);
+        return await root.idleTime.during(() => send(text));
       } catch (cause) {
         const message = "the database rolled back the transaction after a deadlock";
         const isDeadlock = isMysql && MYSQL_DEADLOCKS.includes(databaseCode(cause) ?? "");
@@ -161,6 +166,11 @@ export class Scope<Tx> implements Guard {
     const result = mustWait ? root.#sent.then(() => sending.run(root, sendInTurn)) : sendInTurn();
     root.#sent = settled(root.#sent, result);
     return result;
+  }
+
+  /** Rejects if the connection is closed, or the transaction is aborted. It bypasses the guard. */
+  async ping(): Promise<void> {
+    await this.driver.query(this.raw, "SELECT 1", []);
   }
 
   refuse(call: string): never {
@@ -272,14 +282,16 @@ export class Scope<Tx> implements Guard {
   #requireOpen(): void {
     this.#requireIntact();
     if (this.#isOpen) return;
-    throw new Error(this.marker ? `${ENDED}. The ${this.marker} counts as applied without this step` : ENDED);
+    const marker = this.marker ?? this.root.marker;
+    throw new Error(marker ? `${ENDED}. The ${marker} counts as applied without this step` : ENDED);
   }
 
   #requireIntact(): void {
     if (this.parent) this.parent.#requireIntact();
     if (!this.#failure) return;
     const { message, ...options } = this.#failure;
-    throw new Error(message, options);
+    const isLate = message === ENDED && this.marker;
+    throw new Error(isLate ? `${ENDED}. This step belongs to a failed attempt for the ${this.marker}` : message, options);
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Driver, Isolation, Value } from "./driver.js";
-import { eventInsert, newEventId, type OutboxEvent } from "./event.js";
+import { cancelUpdate, eventInsert, newEventId, type OutboxEvent } from "./event.js";
 import { looksSerialized } from "./json.js";
 import { unsupportedDatabase } from "./libraries.js";
 import { type Begin, Scope, type Work } from "./scope.js";
@@ -70,12 +70,12 @@ export class Store<Tx> {
         await this.query(tx, "SELECT 1");
       return value;
     };
-    this.checkJoin(options);
-    if (options.tx === undefined) return this.begin(options.isolation)(checked);
-    if (options.isolation) {
+    const tx = this.chooseJoin(options);
+    if (tx === undefined) return this.begin(options.isolation)(checked);
+    if (options.isolation && options.tx !== undefined) {
       throw new Error("a nested transaction cannot have an isolation level: set it on the outer transaction");
     }
-    return this.#runNested(options.tx, checked);
+    return this.#runNested(tx, checked);
   }
 
   /** Returns the transaction of the handler or the `transaction` call that the calling code runs in. */
@@ -87,9 +87,7 @@ export class Store<Tx> {
   async emit(tx: Tx, event: OutboxEvent): Promise<string> {
     const id = event.id ?? newEventId();
     const [sql, values] = eventInsert(id, event, this.driver.dialect);
-    if (!(await this.driver.isInTransaction(tx))) {
-      throw new Error("call emit() with the open transaction of the business change");
-    }
+    await this.#requireTransaction(tx, "emit");
     if (looksSerialized(event.payload)) {
       this.warnings.once(
         `the payload of "${event.type}" is bytes or serialized JSON, and is encoded again: use rawJson()`,
@@ -100,30 +98,66 @@ export class Store<Tx> {
   }
 
   /**
-   * @internal Refuses a call in a running transaction that does not say whether it joins. The async context cannot
-   * tell: a job in a shared queue inherits the context of the job before it.
+   * Cancels an event that was emitted with `delayMs`, in the transaction `tx`. Returns false if that is too late,
+   * because the event has become due, or if no event has this id.
    */
-  checkJoin({ tx, independent }: JoinOptions<Tx>): void {
+  async cancel(tx: Tx, eventId: string): Promise<boolean> {
+    const { driver } = this;
+    if (typeof eventId !== "string") throw new TypeError("cancel() needs the event's id, which emit() has returned");
+    if (!driver.execute) throw new TypeError("cancel() needs the number of changed rows: add execute() to the driver");
+    await this.#requireTransaction(tx, "cancel");
+
+    return (await driver.execute(tx, this.render(cancelUpdate(driver.dialect)), [eventId])) > 0;
+  }
+
+  /**
+   * @internal Returns the transaction that a call joins. Refuses a call in a running transaction that does not say
+   * whether it joins. The async context cannot tell: a job in a shared queue inherits the context of the job before it.
+   */
+  chooseJoin({ tx, independent }: JoinOptions<Tx>): Tx | undefined {
     if (tx !== undefined && independent) throw new TypeError("pass either tx or independent, but not both");
-    if (tx === undefined && !independent && Scope.active(this.driver)) throw new Error(NESTED_CALL);
+    const scope = tx === undefined && !independent ? Scope.active(this.driver) : undefined;
+    if (scope && !scope.isJoinedByDefault) throw new Error(NESTED_CALL);
+    return scope ? scope.tx : tx;
+  }
+
+  /** @internal */
+  get canIsolate(): boolean {
+    return this.driver.transaction.length >= 2;
   }
 
   /** @internal Returns a function that opens a new transaction, also inside another one. */
   begin(isolation?: Isolation): Begin<Tx> {
-    if (isolation !== undefined && !ISOLATIONS.includes(isolation)) {
-      throw new TypeError(`invalid isolation level "${isolation}": use one of ${ISOLATIONS.join(", ")}`);
-    }
-    if (isolation && this.driver.transaction.length < 2) {
-      throw new TypeError("the driver cannot set an isolation level: its transaction() lacks that parameter");
-    }
-    const begin: Begin<Tx> = (inner) => this.driver.transaction(inner, isolation);
-    return async (work) => Scope.open(this.driver, begin, work);
+    this.#checkIsolation(isolation);
+    return async (work) => Scope.open(this.driver, (inner) => this.driver.transaction(inner, isolation), work);
+  }
+
+  /** @internal Like `begin`, but without the library's own time limit. */
+  beginUntimed(isolation?: Isolation): Begin<Tx> {
+    const open = this.driver.untimedTransaction?.bind(this.driver);
+    if (!open) return this.begin(isolation);
+    this.#checkIsolation(isolation);
+    return async (work) => Scope.open(this.driver, (inner) => open(inner, isolation), work);
   }
 
   /** @internal Returns a function that opens a savepoint in `tx`. */
   async join(tx: Tx): Promise<Begin<Tx>> {
     if (!(await this.driver.isInTransaction(tx))) throw new Error("tx must be an open transaction");
     return (work) => Scope.join(this.driver, tx, work);
+  }
+
+  #checkIsolation(isolation: Isolation | undefined): void {
+    if (isolation !== undefined && !ISOLATIONS.includes(isolation)) {
+      throw new TypeError(`invalid isolation level "${isolation}": use one of ${ISOLATIONS.join(", ")}`);
+    }
+    if (isolation && !this.canIsolate) {
+      throw new TypeError("the driver cannot set an isolation level: its transaction() lacks that parameter");
+    }
+  }
+
+  async #requireTransaction(tx: Tx, method: string): Promise<void> {
+    if (await this.driver.isInTransaction(tx)) return;
+    throw new Error(`call ${method}() with the open transaction of the business change`);
   }
 
   /** Nests at once in a running scope, whose commit then waits even if the caller does not await the result. */

@@ -22,6 +22,8 @@ interface Transactor<Tx> {
 }
 interface Runner {
   broadcaster: object;
+  isReleased: boolean;
+  connect(): Promise<unknown>;
   query(
     sql: string,
     values?: Value[],
@@ -85,6 +87,9 @@ export function typeormStore<Tx extends { queryRunner?: { isTransactionActive: b
       if (!source.subscribers.includes(subscriber)) source.subscribers.push(subscriber);
       const guarded = Object.assign(Object.create(runner) as Runner, refused(guard, "release"));
       guarded.query = (sql, ...rest) => guard.run(sql, (checked) => runner.query(checked, ...rest));
+      // TypeORM would refuse a late query itself, with an error that names no event. A stream uses `connect`.
+      guarded.isReleased = false;
+      guarded.connect = () => guard.run("", () => runner.connect());
       // Entity subscribers get their query runner from the broadcaster.
       guarded.broadcaster = Reflect.construct(runner.broadcaster.constructor, [guarded]) as object;
       return source.createEntityManager(guarded);

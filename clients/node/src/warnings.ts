@@ -2,6 +2,8 @@ const SUBJECTS_MAX = 1000;
 
 export interface Logger {
   warn(message: string, error?: unknown): void;
+  /** Gets an event's first failure and its last. Default: `warn`. */
+  error?(message: string, error?: unknown): void;
 }
 
 /** Reports each mistake in the application's code once. */

@@ -7,15 +7,9 @@ import type { Inbox } from "./inbox.js";
 import { Scope } from "./scope.js";
 import type { Logger } from "./warnings.js";
 import { checkExit, WorkerError } from "./worker/error.js";
-import {
-  checkOptions,
-  DEFAULT_CONCURRENCY,
-  DEFAULT_TIMEOUT_MS,
-  wholeSeconds,
-  type WorkerOptions,
-} from "./worker/options.js";
+import { serveHealth } from "./worker/health.js";
+import { checkOptions, takesType, type WorkerOptions } from "./worker/options.js";
 import { requireProbe } from "./worker/probe.js";
-import type { PushServer } from "./worker/server.js";
 import { Setup } from "./worker/setup.js";
 import { StopSignals } from "./worker/signals.js";
 
@@ -28,33 +22,64 @@ export async function runWorker<Tx>(
   options: WorkerOptions,
   command = "consign",
 ): Promise<void> {
-  checkOptions(options);
+  checkOptions(options, (type) => inbox.registry.has(type));
   if (Scope.active(inbox.store.driver)) {
     throw new WorkerError(
       "the worker cannot start inside an open transaction, whose events it would not see: commit first",
     );
   }
-  warnOfSmallPool(inbox, options.concurrency ?? DEFAULT_CONCURRENCY);
 
-  const setup = await Setup.create(inbox, options, command);
-  const signals = new StopSignals();
+  // The health port opens first, so that a probe does not kill a worker that waits for its database.
+  let setup: Setup | undefined;
+  const isStuck = () => setup?.handlers.isStuck ?? false;
+  const closeHealth = options.healthPort === undefined ? undefined : await serveHealth(options.healthPort, isStuck);
   try {
-    if (options.createTables) await supervise(setup, ["migrate"], signals);
-    if (!signals.received && inbox.hasOneDatabase) {
-      const value = randomBytes(16).toString("hex");
-      await supervise(setup, [...runArguments(options), `--probe=${value}`], signals);
-      if (!signals.received) await Promise.race([requireProbe(inbox.store, value), signals.first]);
-    }
-    if (!signals.received) await supervise(setup, runArguments(options), signals);
-    if (!signals.received && !options.untilIdle) {
-      throw new WorkerError(
-        "consign has stopped, although the worker was not asked to: start the worker again",
-      );
-    }
+    setup = await Setup.create(inbox, options, command);
+    warnOfSmallPool(inbox, options, setup.config.concurrency);
+    await runUntilStopped(inbox, options, setup);
+  } finally {
+    closeHealth?.();
+  }
+}
+
+async function runUntilStopped<Tx>(inbox: Inbox<Tx>, options: WorkerOptions, setup: Setup): Promise<void> {
+  const signals = new StopSignals();
+  const exceptions: unknown[] = [];
+  if (options.raiseErrors) {
+    setup.handlers.onException = (error) => {
+      exceptions.push(error);
+      signals.stop();
+    };
+  }
+
+  try {
+    await runConsign(inbox, options, setup, signals);
+  } catch (error) {
+    // After a handler's exception, consign exits with the news that work is left.
+    if (exceptions.length === 0) throw error;
   } finally {
     setup.removeFiles();
-    const waitMs = signals.received ? WAIT_AFTER_DRAIN_MS : (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-    await finishHandlers(setup.server, waitMs, signals, inbox.logger).finally(() => signals.close());
+    await finishHandlers(setup, signals, inbox.logger).finally(() => signals.close());
+  }
+  if (exceptions.length > 0) throw exceptions[0];
+}
+
+async function runConsign<Tx>(
+  inbox: Inbox<Tx>,
+  options: WorkerOptions,
+  setup: Setup,
+  signals: StopSignals,
+): Promise<void> {
+  if (options.createTables) await supervise(setup, ["migrate"], signals);
+  if (!signals.isStopping && inbox.hasOneDatabase) {
+    const value = randomBytes(16).toString("hex");
+    await supervise(setup, [...runArguments(options), `--probe=${value}`], signals);
+    if (!signals.isStopping) await Promise.race([requireProbe(inbox.store, value), signals.first]);
+  }
+
+  if (!signals.isStopping) await supervise(setup, runArguments(options), signals);
+  if (!signals.isStopping && !options.untilIdle) {
+    throw new WorkerError("consign has stopped, although the worker was not asked to: start the worker again");
   }
 }
 
@@ -62,7 +87,7 @@ function runArguments({ takeOver, untilIdle }: WorkerOptions): string[] {
   const args = ["run", "--worker"];
   if (takeOver) args.push("--take-over");
   if (untilIdle) args.push("--until-idle");
-  if (untilIdle && untilIdle !== true) args.push(`--timeout=${wholeSeconds(untilIdle.timeoutMs)}s`);
+  if (untilIdle && untilIdle !== true) args.push(`--timeout=${Math.ceil(untilIdle.timeoutMs / 1000)}s`);
   return args;
 }
 
@@ -85,12 +110,8 @@ async function supervise(setup: Setup, args: string[], signals: StopSignals): Pr
   if (end !== signals.received) checkExit(args, end);
 }
 
-async function finishHandlers(
-  server: PushServer,
-  waitMs: number,
-  signals: StopSignals,
-  logger: Logger,
-): Promise<void> {
+async function finishHandlers({ server, handlers }: Setup, signals: StopSignals, logger: Logger): Promise<void> {
+  const waitMs = Math.max(WAIT_AFTER_DRAIN_MS, signals.isStopping ? 0 : handlers.remainingMs);
   let timer: NodeJS.Timeout | undefined;
   const expired = new Promise((resolve) => (timer = setTimeout(resolve, waitMs)));
   await Promise.race([signals.second, server.close(), expired]).finally(() => clearTimeout(timer));
@@ -99,7 +120,11 @@ async function finishHandlers(
     logger.warn("the worker stops with handlers still running: their events will be delivered again");
 }
 
-function warnOfSmallPool<Tx>(inbox: Inbox<Tx>, concurrency: number): void {
+function warnOfSmallPool<Tx>(inbox: Inbox<Tx>, options: WorkerOptions, concurrency: number): void {
+  // A task needs a connection only for moments.
+  const taken = inbox.registry.types.filter(({ type }) => takesType(options, type));
+  if (taken.length > 0 && taken.every(({ isTask }) => isTask)) return;
+
   const size = inbox.store.driver.describePool?.().size;
   if (size === undefined || size >= concurrency) return;
   inbox.logger.warn(

@@ -55,8 +55,9 @@ export async function onMysql2(): Promise<Library<Connection>> {
   };
 }
 
-export async function connectPrisma(): Promise<PrismaClient> {
-  const transactionOptions = { maxWait: 60_000, timeout: 60_000 };
+/** `timeout` is Prisma's own limit for a transaction, in milliseconds. */
+export async function connectPrisma(timeout = 60_000): Promise<PrismaClient> {
+  const transactionOptions = { maxWait: 60_000, timeout };
   if (dialect === "mysql") {
     const { PrismaMariaDb } = await import("@prisma/adapter-mariadb");
     const generated = await import("./generated/mysql/client.js");

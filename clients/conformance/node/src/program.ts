@@ -1,5 +1,5 @@
 // The conformance program for Node. Its argument is the library: pg, mysql2 or prisma. With the further
-// argument `test` or `test-worker`, it runs the tests that concern only Node instead.
+// argument `test`, `test-worker` or `test-idle`, it runs the tests that concern only Node instead.
 import { connectPrisma, onMysql2, onPg, onPrisma } from "./libraries.js";
 import { run } from "./run.js";
 

@@ -1,30 +1,18 @@
-// Finds consign's binary, and checks that it can be a worker's child.
-import { execFile } from "node:child_process";
+// Finds consign's binary.
 import { accessSync, constants, realpathSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { delimiter, resolve } from "node:path";
-import { promisify } from "node:util";
 import { WorkerError } from "./error.js";
 
 const COMMAND_PACKAGE = "consign-outbox-cli";
 const PROGRAM = process.platform === "win32" ? "consign.exe" : "consign";
-/** The first release with `run --probe`. */
-const VERSION_MIN = { major: 0, minor: 2 };
-const VERSION_TIMEOUT_MS = 60_000;
 
-export async function findBinary(given: string | undefined): Promise<string> {
+export function findBinary(given: string | undefined): string {
   const binary = given || (findInCommandPackage() ?? findOnPath());
   if (!binary) {
     throw new WorkerError(
       `cannot find the consign binary: install the package ${COMMAND_PACKAGE} with its optional dependencies, ` +
         "or put consign on the PATH",
-    );
-  }
-  const [major = NaN, minor = NaN] = await readVersion(binary);
-  if (!(major > VERSION_MIN.major || (major === VERSION_MIN.major && minor >= VERSION_MIN.minor))) {
-    throw new WorkerError(
-      `the consign binary ${binary} is too old for the worker, or is another program: install the release of ` +
-        "consign that this package belongs to",
     );
   }
   return binary;
@@ -60,20 +48,6 @@ function isExecutable(file: string): boolean {
     return statSync(file).isFile();
   });
   return isFile ?? false;
-}
-
-async function readVersion(binary: string): Promise<number[]> {
-  try {
-    const { stdout } = await promisify(execFile)(binary, ["version", "--json"], {
-      timeout: VERSION_TIMEOUT_MS,
-    });
-    return (JSON.parse(stdout) as { version: string }).version.split(".").map(Number);
-  } catch (error) {
-    // An exit code is a number. A name such as EACCES means that the program did not start.
-    const { code } = error as { code?: unknown };
-    if (typeof code === "string") throw new WorkerError(`cannot run the consign binary ${binary}: ${code}`);
-    return [];
-  }
 }
 
 function attempt<T>(find: () => T): T | undefined {

@@ -1,7 +1,7 @@
 // Reads the arguments of a worker's script.
 import { relative } from "node:path";
 import { parseArgs } from "node:util";
-import { INVALID_USAGE, WorkerError } from "./error.js";
+import { usageError } from "./error.js";
 import type { WorkerOptions } from "./options.js";
 
 /** With the derived config, these commands would push to an endpoint that nothing serves, so they run the worker. */
@@ -12,6 +12,9 @@ const FLAGS = {
   "until-idle": { type: "boolean" },
   timeout: { type: "string" },
   "take-over": { type: "boolean" },
+  only: { type: "string", multiple: true },
+  except: { type: "string", multiple: true },
+  "health-port": { type: "string" },
   help: { type: "boolean", short: "h" },
 } as const;
 
@@ -19,9 +22,12 @@ export const HELP = `Without a command, this runs the worker. The command \`conf
 Any other command, such as \`status\`, \`trace\`, \`dead\` or \`dashboard\`, runs consign with that config.
 
 Options:
-  --until-idle   stop when no event is due
-  --timeout AGE  how long --until-idle waits (default: 30s)
-  --take-over    use an outbox whose former inbox or relay is gone for good
+  --only TYPE         take only events of this type; can be repeated
+  --except TYPE       leave events of this type to other workers; can be repeated
+  --health-port PORT  serve GET /health on all addresses
+  --until-idle        stop when no event is due
+  --timeout AGE       how long --until-idle waits (default: 30s)
+  --take-over         use an outbox whose former inbox or relay is gone for good
 `;
 
 export type Action =
@@ -60,10 +66,11 @@ function parseFlags(args: readonly string[], options: WorkerOptions): Action {
 
   const limit = flags.timeout !== undefined && { timeoutMs: parseDuration(flags.timeout) };
   const untilIdle = limit || options.untilIdle || flags["until-idle"];
-  return {
-    kind: "worker",
-    options: { ...options, untilIdle, takeOver: options.takeOver || flags["take-over"] },
-  };
+  const takeOver = options.takeOver || flags["take-over"];
+  const healthPort = flags["health-port"] === undefined ? options.healthPort : Number(flags["health-port"]);
+  // Either flag replaces both options, which consign would refuse together.
+  const types = (flags.only || flags.except) && { onlyTypes: flags.only, exceptTypes: flags.except };
+  return { kind: "worker", options: { ...options, ...types, untilIdle, takeOver, healthPort } };
 }
 
 function parseDuration(text: string): number {
@@ -71,10 +78,6 @@ function parseDuration(text: string): number {
   const unitMs = MS_PER_UNIT[unit];
   if (!unitMs) throw usageError(`--timeout is "${text}": write a duration such as 30s, 10m or 1h`);
   return Number(count) * unitMs;
-}
-
-function usageError(message: string): WorkerError {
-  return new WorkerError(message, INVALID_USAGE);
 }
 
 /** Returns what an operator types before a command, such as `node worker.js`. consign uses it in its advice. */

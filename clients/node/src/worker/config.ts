@@ -1,53 +1,87 @@
-// The worker's consign.toml, which follows that of `consign init --push-to`. The Python package writes the same text.
-import { DEFAULT_CONCURRENCY, DEFAULT_TIMEOUT_MS, wholeSeconds, type WorkerOptions } from "./options.js";
+// Asks consign for the worker's consign.toml. The binary has the defaults, the ranges and the formulas.
+import { execFile } from "node:child_process";
+import type { Inbox } from "../inbox.js";
+import { usageError, WorkerError } from "./error.js";
+import type { WorkerOptions } from "./options.js";
 import type { Session } from "./session.js";
 
+/** The config has no secret. It reads the signing key from this file, and the database's URL from this variable. */
 export const KEY_FILE = "webhook.key";
 export const URL_VARIABLE = "DATABASE_URL";
-// consign renews the lease while a handler runs, so this is only how long a killed worker's events wait.
-const LEASE_SECONDS = 20;
-// consign's default has the same distance from its default timeout.
-const DRAIN_MARGIN_SECONDS = 5;
+const ANSWER_TIMEOUT_MS = 60_000;
 
-/** The text has no secret. The database's URL is in a variable, and the signing key in a file. */
-export function renderConfig(
-  name: string,
-  options: WorkerOptions,
-  session: Session,
-  pushUrl: string,
-): string {
-  const timeout = wholeSeconds(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-  const concurrency = options.concurrency ?? DEFAULT_CONCURRENCY;
-  // Without the option, consign chooses ordered mode, and refuses a table that lacks its index.
-  const mode =
-    options.ordered === false
-      ? { mode: "competing", sweep_delay_seconds: 0 }
-      : { mode: options.ordered ? "ordered" : undefined };
-
-  return [
-    section("[store]", {
-      url: `\${${URL_VARIABLE}}`,
-      schema: session.searchPath,
-      time_zone: session.timeZone,
-    }),
-    section("[[outbox]]", { table: "outbox_event", retention_days: options.retentionDays }),
-    section("[relay]", {
-      ...mode,
-      publish_deadline_seconds: timeout,
-      lease_seconds: LEASE_SECONDS,
-      drain_seconds: timeout + DRAIN_MARGIN_SECONDS,
-    }),
-    section("[[consumer]]", {
-      name,
-      push_to: pushUrl,
-      concurrency,
-      signing_files: [KEY_FILE],
-    }),
-  ].join("\n");
+export interface Config {
+  text: string;
+  concurrency: number;
+  /** For a type without its own timeout. */
+  timeoutMs: number;
 }
 
-function section(header: string, keys: Record<string, unknown>): string {
-  const present = Object.entries(keys).filter(([, value]) => value !== undefined);
-  // TOML reads these values as JSON writes them.
-  return [header, ...present.map(([key, value]) => `${key} = ${JSON.stringify(value)}`), ""].join("\n");
+type Answer = Partial<{ config: string; concurrency: number; timeout_seconds: number; option: string; error: string }>;
+
+export async function deriveConfig<Tx>(
+  binary: string,
+  inbox: Inbox<Tx>,
+  options: WorkerOptions,
+  place: Session & { endpoint: string },
+): Promise<Config> {
+  const types = inbox.registry.types
+    .filter(({ isTask, timeoutMs }) => isTask || timeoutMs !== undefined)
+    .map(({ type, isTask, timeoutMs }) => [type, { is_task: isTask, timeout_seconds: seconds(timeoutMs) }] as const);
+  const { config, concurrency, timeout_seconds, option, error } = await ask(binary, {
+    name: inbox.name,
+    endpoint: place.endpoint,
+    schema: place.searchPath,
+    time_zone: place.timeZone,
+    concurrency: options.concurrency,
+    timeout_seconds: seconds(options.timeoutMs),
+    ordered: options.ordered === false ? false : Boolean(options.ordered) || undefined,
+    retention_days: options.retentionDays,
+    own_connections: options.ownConnections,
+    only_types: options.onlyTypes,
+    except_types: options.exceptTypes,
+    types: Object.fromEntries(types),
+  });
+
+  if (config && concurrency && timeout_seconds) {
+    return { text: config, concurrency, timeoutMs: Math.round(timeout_seconds * 1000) };
+  }
+  if (option && error) throw usageError(`${optionName(option)} ${error}`);
+  throw new WorkerError(
+    `the consign binary ${binary} is too old for the worker, or is another program: install the release of ` +
+      "consign that this package belongs to",
+  );
+}
+
+/** A value of another type stays as it is, so that consign refuses it. */
+function seconds(milliseconds: number | undefined): number | undefined {
+  return typeof milliseconds === "number" ? milliseconds / 1000 : milliseconds;
+}
+
+function optionName(option: string): string {
+  return option.replace(/_seconds$/, "_ms").replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+}
+
+function ask(binary: string, request: object): Promise<Answer> {
+  // JSON would turn NaN into null, which means the default.
+  const keepInvalid = (_: string, value: unknown) =>
+    typeof value === "number" && !Number.isFinite(value) ? String(value) : value;
+
+  return new Promise((resolve, reject) => {
+    const child = execFile(binary, ["worker-config"], { timeout: ANSWER_TIMEOUT_MS }, (failure, stdout) => {
+      // An exit code is a number. A name such as EACCES means that the program did not start.
+      const code = failure?.code;
+      if (typeof code === "string") reject(new WorkerError(`cannot run the consign binary ${binary}: ${code}`));
+      else resolve(parseAnswer(stdout));
+    });
+    child.stdin?.on("error", () => {}).end(JSON.stringify(request, keepInvalid)); // an old binary reads no input
+  });
+}
+
+function parseAnswer(text: string): Answer {
+  try {
+    return (JSON.parse(text) as Answer | null) ?? {};
+  } catch {
+    return {};
+  }
 }

@@ -22,6 +22,10 @@ export class WorkerError extends Error {
 /** consign has failed, and has printed the reason itself. */
 export class ReportedError extends WorkerError {}
 
+export function usageError(message: string): WorkerError {
+  return new WorkerError(message, INVALID_USAGE);
+}
+
 export function cannotUseDatabase(cause: unknown): WorkerError {
   const reason = (cause instanceof Error && cause.message) || errorKind(cause);
   return new WorkerError(`cannot use the inbox's database: ${reason}`);

@@ -1,10 +1,11 @@
 // Makes a script the command for a worker: it runs the worker, prints its config, or runs a command of consign.
 import type { Inbox } from "../inbox.js";
 import { runWorker } from "../worker.js";
+import { findBinary } from "./binary.js";
 import { HELP, parseCommandLine, scriptCommand } from "./command-line.js";
-import { renderConfig } from "./config.js";
+import { deriveConfig } from "./config.js";
 import { checkExit, FAILED, ReportedError, WorkerError } from "./error.js";
-import { checkOptions, type WorkerOptions } from "./options.js";
+import { forAllTypes, type WorkerOptions } from "./options.js";
 import { readSession } from "./session.js";
 import { Setup } from "./setup.js";
 import { STOP_SIGNALS } from "./signals.js";
@@ -36,7 +37,6 @@ async function dispatch<Tx>(
   options: WorkerOptions,
   args: readonly string[],
 ): Promise<unknown> {
-  checkOptions(options);
   const action = parseCommandLine(args, options);
   switch (action.kind) {
     case "worker":
@@ -44,11 +44,12 @@ async function dispatch<Tx>(
     case "help":
       return process.stdout.write(`Usage: ${scriptCommand()} [OPTIONS | COMMAND ...]\n\n${HELP}`);
     case "config": {
-      const session = await readSession(inbox.store, options);
-      return process.stdout.write(renderConfig(inbox.name, options, session, EXAMPLE_PUSH_URL));
+      const place = { ...(await readSession(inbox.store, options)), endpoint: EXAMPLE_PUSH_URL };
+      const { text } = await deriveConfig(findBinary(options.binary), inbox, forAllTypes(options), place);
+      return process.stdout.write(text);
     }
     case "consign":
-      return runCommand(await Setup.create(inbox, options, scriptCommand()), args);
+      return runCommand(await Setup.create(inbox, forAllTypes(options), scriptCommand()), args);
   }
 }
 

@@ -1,14 +1,12 @@
 // Checks that the handlers use the database of consign, which has just stored a random value there.
 import { setTimeout } from "node:timers/promises";
-import { databaseCode } from "../errors.js";
+import { isAccessDenied, isMissingTable } from "../errors.js";
 import type { Store } from "../store.js";
 import { cannotUseDatabase, INVALID_USAGE, WorkerError } from "./error.js";
 
 /** Behind a balancer, the pool may read from a node that lags. */
 const LAG_MS = 3000;
 const PAUSE_MS = 200;
-const NO_SUCH_TABLE = ["42P01", "1049", "1146"];
-const DENIED = ["42501", "1044", "1142", "1143"];
 const SELECT = "SELECT holder FROM @consign_process WHERE subject = ?";
 
 export async function requireProbe<Tx>(store: Store<Tx>, value: string): Promise<void> {
@@ -29,9 +27,8 @@ async function findsProbe<Tx>(store: Store<Tx>, value: string): Promise<boolean>
   try {
     return (await store.driver.transaction((tx) => store.query(tx, SELECT, [`probe ${value}`]))).length > 0;
   } catch (cause) {
-    const code = databaseCode(cause) ?? "";
-    if (NO_SUCH_TABLE.includes(code)) return false;
-    if (!DENIED.includes(code)) throw cannotUseDatabase(cause);
+    if (isMissingTable(cause)) return false;
+    if (!isAccessDenied(cause)) throw cannotUseDatabase(cause);
     throw new WorkerError(
       "cannot check that the inbox's pool and consign use the same database: grant the pool's account SELECT on " +
         "the table consign_process",

@@ -1,11 +1,8 @@
 // Serves an inbox on a free loopback port, for the worker's own child.
 import { once } from "node:events";
-import { createServer, type RequestListener, type Server } from "node:http";
+import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { endpoint } from "../http.js";
-import type { Inbox } from "../inbox.js";
-import { RunningHandlers } from "./handlers.js";
-import { DEFAULT_CONCURRENCY, DEFAULT_TIMEOUT_MS, type WorkerOptions } from "./options.js";
+import type { endpoint } from "../http.js";
 
 // consign limits the time of a push. If Node closed an idle connection, consign could be reusing it just then.
 const NO_TIME_LIMITS = { requestTimeout: 0, headersTimeout: 0, keepAliveTimeout: 0 };
@@ -13,12 +10,20 @@ const NO_TIME_LIMITS = { requestTimeout: 0, headersTimeout: 0, keepAliveTimeout:
 const HEAD_BYTES_MAX = 96 * 1024;
 
 export class PushServer {
-  readonly #server: Server;
+  readonly #server = createServer({ ...NO_TIME_LIMITS, maxHeaderSize: HEAD_BYTES_MAX, noDelay: true });
   #running = 0;
   #onIdle = () => {};
 
-  private constructor(respond: ReturnType<typeof endpoint>) {
-    const listener: RequestListener = (request, response) => {
+  /** The port comes first, because the config that limits the handlers has its URL. */
+  static async listen(): Promise<PushServer> {
+    const server = new PushServer();
+    // In a cluster, as under PM2, all processes would otherwise share one port, although their secrets differ.
+    await once(server.#server.listen({ port: 0, host: "127.0.0.1", exclusive: true }), "listening");
+    return server;
+  }
+
+  serve(respond: ReturnType<typeof endpoint>): void {
+    this.#server.on("request", (request, response) => {
       this.#running++;
       respond(request.method, request.headers, request.iterator({ destroyOnReturn: false })).then(
         ({ status, headers, body }) => {
@@ -30,17 +35,7 @@ export class PushServer {
           this.#finishRequest();
         },
       );
-    };
-    this.#server = createServer({ ...NO_TIME_LIMITS, maxHeaderSize: HEAD_BYTES_MAX, noDelay: true }, listener);
-  }
-
-  static async listen<Tx>(inbox: Inbox<Tx>, secret: string, options: WorkerOptions): Promise<PushServer> {
-    const { concurrency = DEFAULT_CONCURRENCY, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
-    const handlers = new RunningHandlers(concurrency, timeoutMs);
-    const server = new PushServer(endpoint(inbox, secret, handlers.admit));
-    // In a cluster, as under PM2, all processes would otherwise share one port, although their secrets differ.
-    await once(server.#server.listen({ port: 0, host: "127.0.0.1", exclusive: true }), "listening");
-    return server;
+    });
   }
 
   get url(): string {

@@ -4,11 +4,13 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { endpoint } from "../http.js";
 import type { Inbox } from "../inbox.js";
 import { findBinary } from "./binary.js";
-import { KEY_FILE, renderConfig, URL_VARIABLE } from "./config.js";
+import { type Config, deriveConfig, KEY_FILE, URL_VARIABLE } from "./config.js";
 import { deriveUrl, withDatabase } from "./database-url.js";
 import { WorkerError } from "./error.js";
+import { RunningHandlers } from "./handlers.js";
 import type { WorkerOptions } from "./options.js";
 import { PushServer } from "./server.js";
 import { readSession } from "./session.js";
@@ -25,31 +27,41 @@ export interface Child {
 export class Setup {
   /** Only the owner can enter a folder of `mkdtemp`. */
   readonly #folder = mkdtempSync(resolve(tmpdir(), "consign-worker-"));
-  readonly #config = join(this.#folder, "consign.toml");
+  readonly #configFile = join(this.#folder, "consign.toml");
 
   private constructor(
     private readonly binary: string,
     private readonly variables: NodeJS.ProcessEnv,
     readonly server: PushServer,
+    readonly config: Config,
+    readonly handlers: RunningHandlers,
   ) {
     process.on("exit", this.removeFiles);
   }
 
   static async create<Tx>(inbox: Inbox<Tx>, options: WorkerOptions, command: string): Promise<Setup> {
     const url = options.databaseUrl || deriveUrl(inbox.store.driver.describePool?.());
-    const binary = await findBinary(options.binary);
+    const binary = findBinary(options.binary);
     const session = await readSession(inbox.store, options);
     const variables = { [URL_VARIABLE]: withDatabase(url, session.database), CONSIGN_COMMAND: command };
 
+    const server = await PushServer.listen();
+    const config = await deriveConfig(binary, inbox, options, { ...session, endpoint: server.url }).catch(
+      async (error: unknown) => {
+        await server.close();
+        throw error;
+      },
+    );
+
     const secret = `whsec_${randomBytes(SECRET_BYTES).toString("base64")}`;
-    const server = await PushServer.listen(inbox, secret, options);
-    const config = renderConfig(inbox.name, options, session, server.url);
+    const handlers = new RunningHandlers(config, (type) => inbox.registry.ownTimeoutMs(type));
+    server.serve(endpoint(inbox, secret, (type, handle) => handlers.admit(type, handle)));
 
     let setup: Setup | undefined;
     try {
-      setup = new Setup(binary, variables, server);
+      setup = new Setup(binary, variables, server, config, handlers);
       writeFileSync(join(setup.#folder, KEY_FILE), `${secret}\n`, OWNER_ONLY);
-      writeFileSync(setup.#config, config, OWNER_ONLY);
+      writeFileSync(setup.#configFile, config.text, OWNER_ONLY);
       return setup;
     } catch (error) {
       setup?.removeFiles();
@@ -61,7 +73,7 @@ export class Setup {
   }
 
   start(args: readonly string[], options: SpawnOptions): Child {
-    const env = { ...process.env, ...this.variables, CONSIGN_CONFIG: this.#config };
+    const env = { ...process.env, ...this.variables, CONSIGN_CONFIG: this.#configFile };
     const child = spawn(this.binary, args, { ...options, env });
     const ended = new Promise<number | NodeJS.Signals>((resolve, reject) => {
       child.on("error", (error) =>

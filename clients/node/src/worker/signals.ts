@@ -7,12 +7,13 @@ const DEBOUNCE_MS = 100;
 
 /** Listens for the signals that stop a worker, until it is closed. */
 export class StopSignals {
-  /** Resolves at the first signal. */
+  /** Resolves at the first signal, or at `stop`. */
   readonly first: Promise<void>;
   /** Rejects at the second signal. */
   readonly second: Promise<never>;
   /** The first signal, once it has arrived. */
   received: NodeJS.Signals | undefined;
+  isStopping = false;
   #receivedAt = 0;
   #drain = () => {};
   #force: (error: Error) => void = () => {};
@@ -24,6 +25,12 @@ export class StopSignals {
     for (const signal of STOP_SIGNALS) process.on(signal, this.#receive);
   }
 
+  /** Starts a graceful shutdown, as the first signal does. */
+  stop(): void {
+    this.isStopping = true;
+    this.#drain();
+  }
+
   close(): void {
     for (const signal of STOP_SIGNALS) process.off(signal, this.#receive);
   }
@@ -32,7 +39,7 @@ export class StopSignals {
     if (!this.received) {
       this.received = signal;
       this.#receivedAt = performance.now();
-      this.#drain();
+      this.stop();
     } else if (performance.now() - this.#receivedAt >= DEBOUNCE_MS) {
       const message = "stopped at once by a second signal: unfinished events will be delivered again";
       this.#force(new WorkerError(message, exitCodeOf(signal)));

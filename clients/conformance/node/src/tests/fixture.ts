@@ -29,6 +29,11 @@ export function fail(): Promise<never> {
   return Promise.reject(new Error("failed on request"));
 }
 
+/** Matches an error or its cause, because Drizzle wraps errors. */
+export function causedBy(pattern: RegExp): (error: Error) => boolean {
+  return (error) => pattern.test(`${error.message} ${(error.cause as Error | undefined)?.message}`);
+}
+
 /** A promise that the test resolves, to hold a step back. */
 export function gate(): { opened: Promise<void>; open: () => void } {
   let open = () => {};

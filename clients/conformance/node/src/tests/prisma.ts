@@ -1,10 +1,29 @@
 // What Prisma's client can do beyond the other libraries.
 import assert from "node:assert/strict";
+import { setTimeout } from "node:timers/promises";
 import { Inbox } from "consign-outbox";
 import { joiningClient, prismaStore } from "consign-outbox/prisma";
-import type { PrismaClient } from "../generated/postgres/client.js";
+import type { Prisma, PrismaClient } from "../generated/postgres/client.js";
+import { connectPrisma } from "../libraries.js";
 import { dialect } from "../library.js";
 import { fail, type Fixture, gate, newAccountId, newId, schema, test } from "./fixture.js";
+
+/** The plain suite has no variant for Prisma, so the program for pg runs this test too. */
+export function testPrismasTimeout<Tx>(fixture: Fixture<Tx>): void {
+  test("a handler outlasts Prisma's own timeout, which still ends other transactions", async () => {
+    const [store, effect] = [prismaStore(await connectPrisma(1), { dialect, schema }), newId()];
+    const writeLate = async (tx: Prisma.TransactionClient) => {
+      await setTimeout(2);
+      await tx.$executeRaw`INSERT INTO effect (order_id) VALUES (${effect})`;
+    };
+    const inbox = new Inbox("node", store).on("Sold", {}, writeLate);
+
+    await assert.rejects(store.transaction(writeLate), { code: "P2028" });
+    await inbox.handle({ id: newId(), type: "Sold", body: Buffer.from("{}") });
+
+    assert.deepEqual(await fixture.counts(effect), [1]);
+  });
+}
 
 export function testPrisma<Tx>(fixture: Fixture<Tx>): void {
   const prisma = fixture.library.autocommit as PrismaClient;

@@ -1,4 +1,5 @@
-// A stand-in for consign that records the database's URL and the config, and connects nowhere.
+// A stand-in for consign that records the database's URL and the config, and connects nowhere. The real binary
+// derives that config.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -17,10 +18,10 @@ export async function givenToConsign<Tx>(
 ): Promise<{ url: string; config: string }> {
   const folder = mkdtempSync(join(tmpdir(), "consign-stub-"));
   const record = join(folder, "record");
-  const version = `if [ "$1" = version ]; then echo '{"version": "0.2.0"}'; exit; fi`;
+  const derive = `if [ "$1" = worker-config ]; then exec '${process.env.CONSIGN_TEST_BINARY}' "$1"; fi`;
   install(
     folder,
-    `${version}\n{ printf '%s\\0' "$DATABASE_URL"; /bin/cat "$CONSIGN_CONFIG"; } > '${record}'`,
+    `${derive}\n{ printf '%s\\0' "$DATABASE_URL"; /bin/cat "$CONSIGN_CONFIG"; } > '${record}'`,
   );
 
   const { PATH } = process.env;

@@ -5,7 +5,8 @@ import { Fixture } from "./fixture.js";
 import { testInputs } from "./inputs.js";
 import { testJoins } from "./joins.js";
 import { testLibrary } from "./libraries.js";
-import { testPrisma } from "./prisma.js";
+import { testPrisma, testPrismasTimeout } from "./prisma.js";
+import { testTasks } from "./tasks.js";
 import { testTransactions } from "./transactions.js";
 
 export async function runTests<Tx>(library: Library<Tx>): Promise<void> {
@@ -14,7 +15,9 @@ export async function runTests<Tx>(library: Library<Tx>): Promise<void> {
     testTransactions(fixture);
     testJoins(fixture);
     testInputs(fixture);
+    testTasks(fixture);
     if (process.argv[2] === "prisma") testPrisma(fixture);
+    if (["pg", "prisma"].includes(process.argv[2])) testPrismasTimeout(fixture);
     testLibrary(process.argv[2] ?? "", fixture);
   });
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { Inbox } from "consign-outbox";
 import { assertEmitted, deliver } from "consign-outbox/testing";
 import { dialect, EXISTING_ACCOUNT, inTransaction } from "../library.js";
-import { fail, type Fixture, gate, newAccountId, newId, prefix, test } from "./fixture.js";
+import { causedBy, fail, type Fixture, gate, newAccountId, newId, prefix, test } from "./fixture.js";
 
 export function testTransactions<Tx>(fixture: Fixture<Tx>): void {
   testLateSteps(fixture);
@@ -29,8 +29,7 @@ function testLateSteps<Tx>(fixture: Fixture<Tx>): void {
     assert.equal((await handle()).outcome, "failed");
     open();
 
-    // TypeORM's own refusal comes first.
-    for (const step of steps) await assert.rejects(step, causedBy(/transaction has ended|already released/));
+    for (const step of steps) await assert.rejects(step, causedBy(/transaction has ended/));
     assert.deepEqual(await fixture.counts(effect), [0]);
     assert.deepEqual(await fixture.rows(`SELECT 1 FROM account WHERE id = ${account}`), []);
   });
@@ -65,8 +64,7 @@ function testLateSteps<Tx>(fixture: Fixture<Tx>): void {
     await inbox.handle({ id, type: "Sold", body: Buffer.from(JSON.stringify({ key })) });
     open();
 
-    // TypeORM's own refusal comes first.
-    await assert.rejects(step, causedBy(new RegExp(`"sale:${key}".*"${id}".*counts as applied|already released`)));
+    await assert.rejects(step, causedBy(new RegExp(`"sale:${key}".*"${id}".*counts as applied`)));
   });
 
   test("an event cannot be written after its transaction has ended, even during the next one", async () => {
@@ -362,9 +360,4 @@ function testHiddenErrors<Tx>(fixture: Fixture<Tx>): void {
 
 function insert(account: number): string {
   return `INSERT INTO account VALUES (${account}, 0)`;
-}
-
-/** Matches an error or its cause, because Drizzle wraps errors. */
-function causedBy(pattern: RegExp): (error: Error) => boolean {
-  return (error) => pattern.test(`${error.message} ${(error.cause as Error | undefined)?.message}`);
 }

@@ -76,8 +76,9 @@ function testStart<Tx>(fixture: Fixture<Tx>): void {
     ));
 
   test("a worker names an invalid option", async () => {
-    for (const options of [{ concurrency: 0 }, { timeoutMs: 60 }, { retentionDays: 1 }]) {
-      const message = new RegExp(`^${Object.keys(options).join()} is`);
+    const numbers = [{ concurrency: 0 }, { concurrency: NaN }, { timeoutMs: 60 }, { retentionDays: 1 }];
+    for (const options of [...numbers, { ownConnections: 0 }, { healthPort: 0 }, { onlyTypes: [] }]) {
+      const message = new RegExp(`^${Object.keys(options).join()} (is .*, but )?must `);
       await assert.rejects(givenToConsign(fixture.store, options), { exitCode: 2, message });
     }
   });
