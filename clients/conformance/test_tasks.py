@@ -220,8 +220,9 @@ def test_first_and_last_failure_are_errors_and_operators_see_their_place(site: S
     error, warning = "error ProviderError", "warning ProviderError"
     assert read_log(task.id, "Task") == [error, warning, error]
     assert read_log(handler.id, "Job") == [error, warning]
-    for command in (["trace"], ["dead", "show"]):
-        shown = site.run(*command, task.id).output
+    # `trace` exits with 3 for an event that is not done, and wraps its lines.
+    for command, code in ((["trace"], 3), (["dead", "show"], 0)):
+        shown = " ".join(site.run(*command, task.id, code=code).output.split())
         assert LOCATED.search(shown) and PRIVATE not in shown
     assert (site.failures(), count_run_rows(site)) == ([], 0)
 
