@@ -1,11 +1,13 @@
 """Mistakes and rare failures in tasks, through an endpoint. The conformance suite tests them in a worker."""
 
 import logging
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from consign_outbox import Job, Message, Reject, _lease
@@ -281,6 +283,22 @@ def test_own_loop_logs_the_first_failure_and_the_rejection_as_errors(caplog: Log
     assert [inbox.handle(*sale.message).action for _ in range(3)] == ["retry", "retry", "reject"]
     assert "apply only in a worker" in caplog.messages[0]
     assert [record.levelname for record in caplog.records[1:]] == ["ERROR", "WARNING", "ERROR"]
+
+
+@pytest.mark.parametrize(("version", "count"), [("2.78.0", 0), ("3.1.0", 2)])
+def test_sentry_gets_the_first_and_the_last_failure_if_it_ignores_the_log(
+    version: str, count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    capture = Mock(side_effect=OSError)
+    monkeypatch.setitem(sys.modules, "sentry_sdk", Mock(VERSION=version, capture_exception=capture))
+    sale, inbox = Sale(), inbox_for(fail, attempts=3)
+
+    answers = [push(inbox, sale, attempt).partition(":")[0] for attempt in (1, 2, 3)]
+
+    assert answers == ["retry", "retry", "rejected"]
+    tags = {"consign.event_type": "Sold", "consign.event_id": sale.id}
+    reports = [(type(call.args[0]), call.kwargs["tags"]) for call in capture.call_args_list]
+    assert reports == [(KeyError, tags)] * count
 
 
 def test_deliver_runs_a_task_once_in_the_tests_transaction() -> None:

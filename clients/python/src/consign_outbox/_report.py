@@ -1,6 +1,8 @@
 """Logs a delivery that failed. Error trackers report the level ERROR by default, and ignore WARNING."""
 
 import logging
+import sys
+from contextlib import suppress
 
 from ._log import log
 from ._message import Message
@@ -22,6 +24,17 @@ def report(consumer: str, message: Message, result: Result) -> None:
         result.reason,
         exc_info=result.error,
     )
+    if level == logging.ERROR and result.error is not None:
+        report_to_sentry(message, result.error)
+
+
+def report_to_sentry(message: Message, error: BaseException) -> None:
+    """Since version 3, Sentry ignores logged errors by default. If it has got this one, it drops the copy."""
+    sentry = sys.modules.get("sentry_sdk")
+    with suppress(Exception):  # a tracker's fault must not change the result of a delivery
+        if sentry and int(sentry.VERSION.partition(".")[0]) >= 3 and log.isEnabledFor(logging.ERROR):
+            tags = {"consign.event_type": message.type, "consign.event_id": traceable_id(message)}
+            sentry.capture_exception(error, tags=tags)
 
 
 def traceable_id(message: Message) -> str | None:

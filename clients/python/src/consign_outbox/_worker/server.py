@@ -19,7 +19,7 @@ from .._event import PAYLOAD_BYTES_MAX
 from .._http import Endpoint, Handle, Reply
 from .._log import log
 from .._message import Message, decode_message
-from .._report import traceable_id
+from .._report import report_to_sentry, traceable_id
 from .._result import Outcome, Result
 from .handlers import RunningHandlers, StuckError
 
@@ -193,6 +193,7 @@ class _Reader:
 def report_interruption(message: Message, error: BaseException) -> Result:
     line = "the handler of message %.80r of type %.80r was interrupted"
     log.error(line, traceable_id(message), message.type, exc_info=error)
+    report_to_sentry(message, error)
     return Result(Outcome.FAILED, f"the attempt failed ({describe(error)})")
 
 
