@@ -10,7 +10,7 @@ use aws_config::{BehaviorVersion, Region};
 use aws_sdk_sqs::types::{MessageAttributeValue, SendMessageBatchRequestEntry};
 use consign_broker::aws::{AwsBroker, AwsDestination, ConnectOptions, requests_sent};
 use consign_core::event::{Aggregate, Event, EventId};
-use consign_core::lease::Publish;
+use consign_core::lease::{Publish, PublishAttempt};
 use consign_core::outcome::Outcome;
 use consign_core::ports::{Destination, PublishMode};
 use consign_core::route::{DestinationName, Route};
@@ -108,7 +108,12 @@ async fn publish(destination: Arc<AwsDestination>, origin: Instant) -> anyhow::R
         });
         let route = Route { destination: DestinationName::new("bench"), key: QUEUE.into() };
         let deadline = Monotonic::new(origin.elapsed() + Duration::from_mins(1));
-        let outcome = destination.publish(PublishMode::Window, Publish { event, route, deadline }).await;
+        let outcome = destination
+            .publish(
+                PublishMode::Window,
+                Publish { event, route, deadline, attempt: PublishAttempt::default() },
+            )
+            .await;
         anyhow::ensure!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
     }
     Ok(())

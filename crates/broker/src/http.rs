@@ -4,17 +4,19 @@
 //! disconnected looks the same as a connection that closed just before the request. This module therefore
 //! manages its own connections, tracks whether any byte was written, and never retries a request by itself.
 //!
-//! `url`, `request` and `signing` build requests, `guard`, `proxy` and `connection` send them, and `body` and
-//! `rules` interpret the responses. `administration` tests the connection for `doctor`.
+//! `url`, `request` and `signing` build requests, `guard`, `proxy` and `connection` send them, and `body`, `rules`
+//! and `package` interpret the responses. `slots` limits the requests. `administration` tests the connection for `doctor`.
 
 mod administration;
 mod body;
 mod connection;
 mod guard;
+mod package;
 mod proxy;
 pub mod request;
 mod rules;
 mod signing;
+mod slots;
 #[cfg(test)]
 mod tests;
 pub mod url;
@@ -26,10 +28,10 @@ use std::time::{Duration, SystemTime};
 
 use consign_core::effect::{Answer, Conversation, Reply, SecondCopy, Terms};
 use consign_core::event::Event;
+use consign_core::lease::PublishAttempt;
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::relay::http::kept::SLOT_KEPT_MAX;
 use consign_core::route::{DestinationName, Limits};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use connection::{ExchangeFailure, Host, HttpConnection, Keepalive};
@@ -43,6 +45,8 @@ pub use request::Encoding;
 use rules::ReceiverKind;
 pub use rules::{AnswerRule, Condition, Lookup, Meaning};
 pub use signing::SigningKey;
+pub use slots::RequestSlot;
+use slots::RequestSlots;
 pub use url::Url;
 
 /// How long to keep waiting for a provider's response after the deadline. A late response resolves an in-doubt call or
@@ -127,7 +131,7 @@ pub struct Provider {
     credentials: RwLock<Arc<Credentials>>,
     host: Host,
     lookup_host: Option<Host>,
-    request_slots: Arc<Semaphore>,
+    request_slots: RequestSlots,
 }
 
 impl Provider {
@@ -145,7 +149,7 @@ impl Provider {
             credentials: RwLock::new(Arc::new(options.credentials.clone())),
             host: Host::new(&options.url, &options).await?,
             lookup_host,
-            request_slots: Arc::new(Semaphore::new(options.limits.window)),
+            request_slots: RequestSlots::new(options.limits.window),
             options,
         })
     }
@@ -179,9 +183,20 @@ impl Provider {
 
     /// Returns the conversation that sends the lookup and the request of one attempt to deliver `event`.
     pub fn talk<'p>(&'p self, event: &'p Event, deadline: Instant) -> impl Conversation + 'p {
+        self.talk_in(PublishAttempt::default(), event, deadline)
+    }
+
+    /// Like [`Self::talk`], and tells the handler of a push which `attempt` this is.
+    pub fn talk_in<'p>(
+        &'p self,
+        attempt: PublishAttempt,
+        event: &'p Event,
+        deadline: Instant,
+    ) -> impl Conversation + 'p {
         HttpConversation {
             provider: self,
             event,
+            attempt,
             deadline,
             ready: None,
             lookup_age: Duration::ZERO,
@@ -194,10 +209,9 @@ impl Provider {
     }
 }
 
-/// Waits for the right to make one request. A single relay keeps the limit by itself, but the relays of several outboxes
-/// share the provider.
-pub async fn take_slot(provider: &Provider) -> OwnedSemaphorePermit {
-    Arc::clone(&provider.request_slots).acquire_owned().await.expect("the semaphore is never closed")
+/// Waits for one of the request slots that all relays of this process share. Only a push has a `push_type`.
+pub async fn take_slot(provider: &Provider, push_type: Option<&str>) -> RequestSlot {
+    provider.request_slots.take(push_type).await
 }
 
 /// The requests of one delivery attempt. The caller may look up an earlier call, and then calls `connect` and
@@ -205,6 +219,7 @@ pub async fn take_slot(provider: &Provider) -> OwnedSemaphorePermit {
 struct HttpConversation<'p> {
     provider: &'p Provider,
     event: &'p Event,
+    attempt: PublishAttempt,
     deadline: Instant,
     /// The request and the connection that `connect` has prepared for `send`.
     ready: Option<(HttpRequest, HttpConnection)>,
@@ -237,8 +252,8 @@ impl Conversation for HttpConversation<'_> {
 
     async fn connect(&mut self) -> Result<(), Outcome> {
         let Provider { name, options, host, .. } = self.provider;
-        let request =
-            request::post(options, name, self.event).map_err(|reason| Outcome::Rejected { reason })?;
+        let request = request::post(options, name, self.event, self.attempt)
+            .map_err(|reason| Outcome::Rejected { reason })?;
         let connection = match host.idle() {
             Some(connection) => connection,
             None => host.connect(self.setup_deadline(), self.keepalive()).await.map_err(unsent)?,

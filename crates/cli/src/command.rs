@@ -32,3 +32,4 @@ pub mod topology;
 pub mod trace;
 pub mod usage;
 pub mod version;
+pub mod worker_config;

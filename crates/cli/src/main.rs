@@ -146,6 +146,9 @@ enum Command {
     /// Write the man pages to a directory.
     #[command(hide = true)]
     Man(command::generate::Man),
+    /// Internal to the client packages: derive a worker's config from its options.
+    #[command(hide = true)]
+    WorkerConfig,
     /// Measure throughput and latency on the configured database and broker.
     #[cfg(all(unix, feature = "tools"))]
     Bench(consign_bench::Arguments),
@@ -272,6 +275,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Completions(arguments) => command::generate::completions(&arguments),
         Command::Schema => Ok(output::print_json(&consign_config::json_schema()).map(|()| Exit::Fine)?),
         Command::Man(arguments) => command::generate::man(&arguments),
+        Command::WorkerConfig => command::worker_config::run(),
         #[cfg(all(unix, feature = "tools"))]
         Command::Bench(arguments) => consign_bench::run(arguments).await,
         #[cfg(all(unix, feature = "tools"))]

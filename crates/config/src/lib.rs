@@ -43,6 +43,7 @@ pub mod setup;
 mod sharing;
 pub mod topology;
 mod url;
+pub mod worker;
 mod written;
 
 pub use broker::embedded::EmbeddedConfig;

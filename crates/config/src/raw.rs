@@ -168,8 +168,8 @@ sections! {
         /// Maximum number of [connections](../operations/production.md#database-connections) to each database for the
         /// transactions of consumers, and separately for commands and background work, 1 to 1000. Relays have up to nine more.
         pub connections: u64 = 8,
-        /// If outboxes have their own `url`: the [most connections](../operations/scale-out.md#connections) of a
-        /// process to one server, 2 to 10000. The transactions of consumers use `connections` in addition.
+        /// The [most connections](../operations/scale-out.md#connections) of a process to one server, 2 to 10000. The default
+        /// applies only if outboxes have their own `url`. The transactions of consumers use `connections` in addition.
         pub server_connections: u64 = 60,
     }
 

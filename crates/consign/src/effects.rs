@@ -14,7 +14,7 @@ use consign_broker::http::take_slot;
 use consign_core::effect::{Attempt, Conversation};
 use consign_core::event::{Event, EventId};
 use consign_core::failure::FailureReason;
-use consign_core::lease::Publish;
+use consign_core::lease::{Publish, PublishAttempt};
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::{ClaimedEvents, Destination, PublishMode, Readiness};
 use consign_core::time::RandomSource;
@@ -104,16 +104,17 @@ impl Effects {
         self,
         attempt: Attempt,
         first_push: Option<FirstPush>,
+        place: PublishAttempt,
         deadline: Instant,
         to_relay: oneshot::Sender<Outcome>,
     ) -> Option<Outcome> {
         let outcome = if let Some(handler) = &self.handler {
             let push = handler.as_push(&attempt.event);
             let mut conversation =
-                HandlerConversation { inner: self.provider.talk(&push, deadline), handler };
+                HandlerConversation { inner: self.provider.talk_in(place, &push, deadline), handler };
             self.call(&attempt, first_push, &mut conversation).await
         } else {
-            self.call(&attempt, first_push, &mut self.provider.talk(&attempt.event, deadline)).await
+            self.call(&attempt, first_push, &mut self.provider.talk_in(place, &attempt.event, deadline)).await
         };
 
         // `send` returns the outcome if the relay has stopped waiting. No settle will store the provider's
@@ -157,28 +158,36 @@ impl Destination for Effects {
         }
     }
 
-    async fn publish(&self, _: PublishMode, Publish { event, route, deadline }: Publish) -> Outcome {
+    async fn publish(&self, _: PublishMode, publish: Publish) -> Outcome {
+        let Publish { event, route, deadline, attempt: place } = publish;
         let options = self.provider.options();
         let deadline = self.clock.instant(deadline);
+        // The event's type may have a shorter time limit than the destination.
+        let limit = options.limits.deadline.min(deadline.saturating_duration_since(Instant::now()));
 
         // Each of the next three waits gets only a fraction of the call's time limit.
         //
         // The read that `prefetch` started has usually finished. If it hangs, the push commits its in-doubt record
         // like any other call. The cut-off is read meanwhile.
-        let wait = options.limits.deadline / 4;
+        let wait = limit / 4;
         let cutoff = OptionFuture::from(self.cutoff.as_ref().map(|cutoff| cutoff.prefetch(&event)));
         let (first_push, _) =
             join(timeout(wait, self.first_pushes.take(&event)), timeout(wait, cutoff)).await;
         let first_push = first_push.ok().flatten();
         if let Some(cutoff) = &self.cutoff
-            && let Err(not_sent) = check_cutoff(cutoff, &event, options.limits.deadline / 3).await
+            && let Err(not_sent) = check_cutoff(cutoff, &event, limit / 3).await
         {
             return not_sent;
         }
 
         // The relays of several outboxes share the provider's request slots.
-        let Ok(slot) = timeout(options.limits.deadline / 3, take_slot(&self.provider)).await else {
-            return Outcome::Refused { reason: FailureReason::ConcurrencyUsed.into(), retry_after: None };
+        let push_type = self.is_push(&event).then_some(event.event_type.as_str());
+        let Ok(slot) = timeout(limit / 3, take_slot(&self.provider, push_type)).await else {
+            // This outcome uses up no attempt, and does not pause the other types.
+            return Outcome::Doubtful {
+                reason: FailureReason::ConcurrencyUsed.into(),
+                again: Some(Duration::ZERO),
+            };
         };
 
         let token = u128::from_be_bytes(SystemDraw.bits());
@@ -189,7 +198,7 @@ impl Destination for Effects {
             token,
         };
         let (to_relay, mut outcome) = oneshot::channel();
-        let call = tokio::spawn(self.clone().attempt(attempt, first_push, deadline, to_relay));
+        let call = tokio::spawn(self.clone().attempt(attempt, first_push, place, deadline, to_relay));
         if let Ok(outcome) = timeout_at(deadline + DEADLINE_GRACE, &mut outcome).await {
             return outcome.unwrap_or(Outcome::Unknown(UnknownReason::Abandoned));
         }

@@ -190,6 +190,8 @@ pub enum Reply {
     Decided(Answer),
     /// The provider rejected the request as invalid and did nothing.
     Invalid(Answer),
+    /// A client package has rejected the message for good. Nothing was applied.
+    Rejected(Answer),
     /// The provider stored a failure under the idempotency key and will replay it. The effect is unknown.
     Stuck(Answer),
     /// The call certainly had no effect.

@@ -8,6 +8,7 @@ use std::fmt::Write;
 
 use crate::event::{DIRECT_PUSH_HEADER, Headers, OUTBOX_HEADER};
 use crate::json::Json;
+use crate::lease::PublishAttempt;
 
 /// The client packages emit up to 8 KiB of headers, which can become six times as long in ASCII. The servers of their
 /// workers accept this much.
@@ -19,6 +20,10 @@ const FROM_QUEUE: (&str, &str) = ("consign-source", "queue");
 
 /// Gives the handler of a direct push the event's own id, so that its inbox finds the marker of its own loop.
 const EVENT_ID: &str = "consign-event-id";
+
+/// Tells a handler the number of its attempt, and whether a failure would make a dead letter.
+const ATTEMPT: &str = "consign-attempt";
+const LAST_ATTEMPT: (&str, &str) = ("consign-last-attempt", "true");
 
 /// The `CloudEvents` attributes, which a relay adds to each message.
 const ATTRIBUTE_PREFIXES: [&str; 2] = ["cloudEvents:", "ce_"];
@@ -44,8 +49,11 @@ pub fn forwarded_headers(headers: &Headers) -> Headers {
 /// # Errors
 ///
 /// Fails if the headers are too large. Without one of them, a handler might choose the wrong tenant.
-pub fn forwarded_json(headers: &Headers) -> Result<String, String> {
+pub fn forwarded_json(headers: &Headers, attempt: PublishAttempt) -> Result<String, String> {
+    let number = attempt.number.to_string();
     let mut forwarded = public_headers(headers);
+    forwarded.extend((attempt.number > 0).then_some((ATTEMPT, number.as_str())));
+    forwarded.extend(attempt.is_last.then_some(LAST_ATTEMPT));
     let direct = headers.iter().rfind(|(name, _)| name == DIRECT_PUSH_HEADER);
     forwarded.extend([direct.map_or(FROM_QUEUE, |(_, id)| (EVENT_ID, id))]);
     let entries: Vec<String> =
@@ -94,7 +102,7 @@ mod tests {
 
     /// Returns the JSON of a direct push.
     fn json(headers: &[(&str, &str)]) -> Result<String, String> {
-        forwarded_json(&owned(&[headers, &[(DIRECT_PUSH_HEADER, "e")]].concat()))
+        forwarded_json(&owned(&[headers, &[(DIRECT_PUSH_HEADER, "e")]].concat()), PublishAttempt::default())
     }
 
     #[test]
@@ -115,8 +123,20 @@ mod tests {
 
     #[test]
     fn only_a_stored_push_says_that_it_comes_from_a_queue() {
-        assert_eq!(forwarded_json(&owned(&[])).unwrap(), r#"{"consign-source":"queue"}"#);
+        assert_eq!(
+            forwarded_json(&owned(&[]), PublishAttempt::default()).unwrap(),
+            r#"{"consign-source":"queue"}"#
+        );
         assert_eq!(json(&[FROM_QUEUE, (EVENT_ID, "forged")]).unwrap(), r#"{"consign-event-id":"e"}"#);
+    }
+
+    #[test]
+    fn only_the_relay_names_the_attempt() {
+        let forged = owned(&[(ATTEMPT, "1"), LAST_ATTEMPT]);
+        let json = |is_last| forwarded_json(&forged, PublishAttempt { number: 3, is_last }).unwrap();
+
+        assert_eq!(json(false), r#"{"consign-attempt":"3","consign-source":"queue"}"#);
+        assert!(json(true).contains(r#""consign-last-attempt":"true""#));
     }
 
     #[test]

@@ -134,9 +134,10 @@ impl<'q> QuotaCheck<'q> {
     pub fn admits(&mut self, lane: Option<&Lane>) -> bool {
         let Some((quotas, lane)) = self.quotas.zip(lane) else { return true };
         let Some((name, quota)) = quotas.destination_of(lane) else { return true };
-        let of_type = quota.types.get(lane.columns().1);
-        let rows_max =
-            of_type.map_or(quota.unknown, |rows| rows[usize::from(lane.is_retry())]).min(quota.total);
+        let (_, event_type) = lane.columns();
+        let of_unknown_type = if quotas.routes.selection(name).takes(event_type) { quota.unknown } else { 0 };
+        let of_type = quota.types.get(event_type).map(|rows| rows[usize::from(lane.is_retry())]);
+        let rows_max = of_type.unwrap_or(of_unknown_type).min(quota.total);
 
         let total = self.totals.entry(name).or_default();
         let rows = self.rows.entry(lane.clone()).or_default();

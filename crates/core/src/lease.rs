@@ -373,7 +373,8 @@ impl Pending {
         let deadline =
             if Safeguard::DeadlineInLease.is_disabled_by_test() { timeout } else { timeout.min(latest) };
         self.trial = Trial::Tried;
-        Ok((Publish { event: Arc::clone(&self.event), route, deadline }, self))
+        let attempt = PublishAttempt { number: self.attempt, is_last: false };
+        Ok((Publish { event: Arc::clone(&self.event), route, deadline, attempt }, self))
     }
 
     pub(crate) fn settle(self, to: Transition) -> Settlement {
@@ -400,6 +401,17 @@ pub struct Publish {
     pub route: Route,
     /// When the destination must return an outcome, on the monotonic clock.
     pub deadline: Monotonic,
+    /// Which attempt this is.
+    pub attempt: PublishAttempt,
+}
+
+/// The place of a publish among the attempts of its event. A push passes it on to its handler.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PublishAttempt {
+    /// Counts from 1, and again after a requeue. It is 0 if the event has no row.
+    pub number: u32,
+    /// Whether a failure of this push would make the event a dead letter.
+    pub is_last: bool,
 }
 
 /// Identifies one in-flight publish. A relay that loses a lease may claim the same event again, and a late

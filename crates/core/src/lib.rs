@@ -53,6 +53,7 @@ pub mod outcome;
 pub mod ports;
 pub mod printed;
 pub mod problem;
+pub mod push_types;
 pub mod relay;
 pub mod retry;
 pub mod route;

@@ -93,8 +93,12 @@ pub enum FailureKind {
     InDoubt,
     /// The handler has run, and asks for a later retry of this one event.
     RetryLater,
-    /// The handler could not run, because another transaction has locked the event's marker.
+    /// The handler could not run, because another run holds the event's key.
     NotRun,
+    /// The handler has failed. It limits its attempts itself, and `Retry-After` is its backoff.
+    OwnBackoff,
+    /// The handler has given up, and has recorded that in its database. The dead letter blocks no later event.
+    GivenUp,
 }
 
 /// Who has answered, which decides the wording of a reason.
@@ -229,6 +233,7 @@ impl fmt::Display for UnknownReason {
 const BEFORE_BODY: &str = ", body: ";
 /// Maximum characters of a response body in a reason, and maximum bytes scanned for them.
 const BODY_CHARS_MAX: usize = 120;
+const PACKAGE_CHARS_MAX: usize = 400;
 const BODY_BYTES_READ: usize = 1024;
 /// A word of at least this length is masked if it has a digit, a slash or an at sign.
 const MASKED_CHARS_MIN: usize = 8;
@@ -254,16 +259,26 @@ pub fn answer_detail(status: u16, remark: &str, body: &[u8]) -> String {
         let sensitive =
             word.contains(|character: char| character.is_ascii_digit() || "/@".contains(character));
         masked.push_str(if sensitive && word.len() >= MASKED_CHARS_MIN { "***" } else { word });
-        let printable = |character: char| character.is_ascii_graphic() || character.is_alphanumeric();
-        masked.extend(
-            piece[word.len()..].chars().map(|character| if printable(character) { character } else { ' ' }),
-        );
+        masked.push_str(&piece[word.len()..]);
     }
-    let line = masked.split_whitespace().collect::<Vec<_>>().join(" ");
+    with_body(status, remark, &masked, BODY_CHARS_MAX)
+}
+
+/// Like [`answer_detail`], for the answer of a client package. Its body names an exception and a file, and echoes nothing
+/// unless the application has asked for that, so no word is masked.
+pub fn package_detail(status: u16, remark: &str, body: &[u8]) -> String {
+    let text = String::from_utf8_lossy(&body[..body.len().min(BODY_BYTES_READ)]);
+    with_body(status, remark, &text, PACKAGE_CHARS_MAX)
+}
+
+fn with_body(status: u16, remark: &str, body: &str, chars_max: usize) -> String {
+    let is_printable = |character: char| character.is_ascii_graphic() || character.is_alphanumeric();
+    let words = body.split(|character| !is_printable(character)).filter(|word| !word.is_empty());
+    let line = words.collect::<Vec<_>>().join(" ");
     // In the attempt log, "unknown: " marks a publish that may have arrived. A provider's body must not imitate
     // that.
     let line = line.replace("unknown: ", "unknown ");
-    match line.char_indices().nth(BODY_CHARS_MAX) {
+    match line.char_indices().nth(chars_max) {
         _ if line.is_empty() => format!("{status}{remark}"),
         Some((end, _)) => format!("{status}{remark}{BEFORE_BODY}{}...", &line[..end]),
         None => format!("{status}{remark}{BEFORE_BODY}{line}"),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::Event;
+use crate::push_types::{PushTypes, TypeSelection};
 use crate::retry::RetryPolicy;
 
 /// The name of an outbox that the config does not name.
@@ -84,6 +85,8 @@ pub struct RouteTable {
     push_retry: BTreeMap<String, RetryPolicy>,
     /// The destinations that are the handlers of consumers without a queue.
     handlers: Vec<DestinationName>,
+    /// The settings of those handlers that differ by event type.
+    push_types: BTreeMap<DestinationName, PushTypes>,
     /// The consumers with an explicit limit on the attempts of their pushes, and their destinations.
     limited_pushes: Vec<(String, DestinationName)>,
     /// The `event_type` of each rule whose events need no subscriber.
@@ -154,6 +157,28 @@ impl RouteTable {
         self.handlers.push(rule.destination.clone());
         self.rules.push(rule);
         self
+    }
+
+    /// Sets which event types this process pushes to a consumer's handler, and their timeouts.
+    #[must_use]
+    pub fn with_push_types(mut self, handler: DestinationName, types: PushTypes) -> Self {
+        self.push_types.insert(handler, types);
+        self
+    }
+
+    /// Returns the event types that this process sends to a destination.
+    pub fn selection(&self, destination: &DestinationName) -> &TypeSelection {
+        self.push_types.get(destination).map_or(&TypeSelection::All, |types| &types.selection)
+    }
+
+    /// Returns whether this process leaves some event types to other processes.
+    pub fn selects_types(&self) -> bool {
+        self.push_types.values().any(|types| types.selection != TypeSelection::All)
+    }
+
+    /// Returns the timeout of an event type, if it has its own.
+    pub(crate) fn timeout(&self, destination: &DestinationName, event_type: &str) -> Option<Duration> {
+        self.push_types.get(destination)?.timeouts.get(event_type).copied()
     }
 
     /// Returns whether the event goes to a consumer's HTTP handler, from a queue or straight from the outbox.

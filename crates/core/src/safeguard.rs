@@ -158,6 +158,7 @@ safeguards! {
         AnswerPauses "answer-pauses" "Rule 8: a 429 pauses its type, and is no attempt.",
         ProviderCircuit "provider-circuit" "Rule 9: five failures in a row open a provider's circuit.",
         NewestProbe "newest-probe" "Rule 9: every second probe is the newest untried event.",
+        RefusalsPass "refusals-pass" "Rule 9: first calls pass a circuit that refusals have opened.",
         HealthPerType "health-per-type" "Rule 9: pushes have no circuit, and each of their types fails by itself.",
         CountNeedsSuccess "count-needs-success" "Rule 10: a failure counts only after the success of other events.",
         TwoWitnesses "two-witnesses" "Rule 10: a failure counts only if two first calls in a row have succeeded.",

@@ -64,6 +64,8 @@ pub struct Settlement {
     /// again.
     pub(crate) is_returned: bool,
     pub(crate) cause: ReleaseCause,
+    /// Whether the row becomes a dead letter that lets the later events of its aggregate pass.
+    unblocks: bool,
 }
 
 /// Why a row is released, as far as a decision depends on that. The text in its [`Transition`] is only stored.
@@ -113,7 +115,18 @@ impl Settlement {
             released_event: None,
             is_returned: false,
             cause: ReleaseCause::Other,
+            unblocks: false,
         }
+    }
+
+    /// Lets the later events of the aggregate pass this dead letter.
+    pub(crate) fn unblocking(self) -> Self {
+        Self { unblocks: true, ..self }
+    }
+
+    /// Returns whether the row becomes a dead letter that blocks nothing, even in ordered mode.
+    pub fn unblocks(&self) -> bool {
+        self.unblocks && matches!(self.to, Transition::Dead { .. })
     }
 
     pub(crate) fn because(self, cause: ReleaseCause) -> Self {

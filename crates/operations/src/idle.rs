@@ -17,6 +17,7 @@ use consign_store::status::{Due, WaitingEvent, WaitingEvents};
 
 use crate::external::dead_queues;
 use crate::lookup_errors::of_half;
+use crate::reach;
 use crate::reconcile::continuous::queue::QueueReader;
 use crate::stuck::POSTPONED_MAX;
 
@@ -51,7 +52,7 @@ impl IdleCheck {
     pub async fn find_unfinished_work(&mut self) -> Vec<String> {
         let Self { config, store, queues, .. } = self;
         let mut reasons = Vec::new();
-        for (outbox, found) in for_each_outbox(&config.outboxes, |it| read_outbox(store, it)).await {
+        for (outbox, found) in for_each_outbox(&config.outboxes, |it| read_outbox(config, store, it)).await {
             let found = of_half(config.produces(), found).unwrap_or_else(|error| vec![unreadable(&error)]);
             reasons.extend(found.iter().map(|reason| format!("outbox {:?}: {reason}", outbox.name)));
         }
@@ -129,15 +130,30 @@ fn sampled(count: u64, noun: &str) -> String {
     format!("{bound}{}", counted(count, noun))
 }
 
-async fn read_outbox(store: &Store, config: &OutboxConfig) -> anyhow::Result<Vec<String>> {
-    let outbox = store.outbox(config)?;
+async fn read_outbox(
+    config: &Config,
+    store: &Store,
+    of_outbox: &OutboxConfig,
+) -> anyhow::Result<Vec<String>> {
+    let outbox = store.outbox(of_outbox)?;
     let mut reasons = Vec::new();
-    if let Some(source) = &config.append_only
+    if let Some(source) = &of_outbox.append_only
         && let rows @ 1.. = count_due_rows(&outbox.intake(source.clone()), SAMPLED_MAX).await?
     {
         reasons.push(format!("{} in {}", sampled(rows, "unsent row"), source.table.as_str()));
     }
-    reasons.extend(describe_unsent(&outbox.waiting(SAMPLED_MAX).await?));
+
+    let mut waiting = outbox.waiting(SAMPLED_MAX).await?;
+    let sampled = waiting.events.len();
+    waiting.events.retain(|event| {
+        let destination = reach::destination(config, &event.event_type, event.destination.as_deref());
+        destination.ok().is_none_or(|name| config.routes.selection(&name).takes(&event.event_type))
+    });
+    if waiting.truncated && waiting.events.len() < sampled {
+        reasons.push("the events of other workers' types may hide those of this one".into());
+    } else {
+        reasons.extend(describe_unsent(&waiting));
+    }
     if reasons.is_empty() {
         reasons.extend(find_unreadable_rows(&outbox).await?.into_iter().map(|rows| rows.finding.text));
     }

@@ -10,7 +10,7 @@
 //!   `changes` notices a renamed consumer, a changed key, and a route that takes events from a queue.
 //!   `derived_ids` matches the records that have RocketMQ's message id.
 //! - Setup: `relayed_tables` records where each outbox's events go, and `schema_layout` finds an outbox that no relay reads.
-//!   `relay_mode` finds an outbox that lacks what its mode needs.
+//!   `relay_mode` finds an outbox that lacks what its mode needs, and `taken_types` the event types that no worker takes.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, `when` parses
 //!   times, `readiness` defines the lines of `/readyz`, `owner` addresses commands to the right service, and
 //!   [`output`] prints. `lookup_errors` classifies the errors of queries.
@@ -43,6 +43,7 @@ pub mod retry;
 pub mod schema_layout;
 pub mod status;
 pub mod stuck;
+mod taken_types;
 pub mod trace;
 pub mod waiting_pushes;
 pub mod when;

@@ -22,6 +22,7 @@ use consign_store::operators::entry::{EntrySubject, VersionedEntry, read_entry_o
 use consign_store::outbox::queries::relays::announce_relay;
 use serde::{Deserialize, Serialize};
 
+use crate::taken_types;
 use entry::Entry;
 pub use worker::{OutboxUser, reserve_outbox};
 
@@ -113,16 +114,17 @@ pub struct RelayRecorder {
     /// What this process has recorded last. `None` for a worker, whose record [`reserve_outbox`] has written.
     recorded: Option<Vec<RelayedTable>>,
     has_announced: bool,
+    has_announced_types: bool,
 }
 
 impl RelayRecorder {
     pub const fn new(home: Database, process: String) -> Self {
-        Self { home, process, recorded: Some(Vec::new()), has_announced: false }
+        Self { home, process, recorded: Some(Vec::new()), has_announced: false, has_announced_types: false }
     }
 
     /// Returns a recorder that only announces.
     pub const fn of_worker(home: Database, process: String) -> Self {
-        Self { home, process, recorded: None, has_announced: false }
+        Self { home, process, recorded: None, has_announced: false, has_announced_types: false }
     }
 
     /// Records the config's destinations if they are new for this process, and announces for `duration` that a relay
@@ -144,6 +146,12 @@ impl RelayRecorder {
         let outboxes = qualify_tables(&self.home, &outboxes).await?;
         announce_relay(&self.home, &self.process, &outboxes, duration).await?;
         self.has_announced = true;
+
+        let is_worker = self.recorded.is_none();
+        if is_worker || config.routes.selects_types() {
+            taken_types::announce(&self.home, &self.process, config, duration).await?;
+            self.has_announced_types = true;
+        }
         Ok(())
     }
 
@@ -151,6 +159,9 @@ impl RelayRecorder {
     pub async fn leave(self) -> Result<(), StoreError> {
         if !self.has_announced {
             return Ok(());
+        }
+        if self.has_announced_types {
+            taken_types::withdraw(&self.home, &self.process).await?;
         }
         announce_relay(&self.home, &self.process, &[], Duration::ZERO).await
     }

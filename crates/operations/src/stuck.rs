@@ -16,6 +16,7 @@ use consign_store::pause::Pausable;
 use consign_store::status::{Due, ParkedMessage, WaitingEvent, WaitingEvents};
 use consign_store::{Inbox, Outbox};
 
+use crate::taken_types::TakenTypes;
 use crate::{push, reach};
 
 pub(crate) mod next_attempt;
@@ -31,6 +32,8 @@ pub const GROUPS_SHOWN: usize = 20;
 pub const GRACE: Duration = Duration::from_secs(30);
 /// A relay postpones an event by an hour at most, which is its cap on `Retry-After`.
 pub(crate) const POSTPONED_MAX: Duration = Duration::from_hours(1);
+/// A push is due for this long before its type counts as untaken, because a worker may be restarting.
+const UNTAKEN_GRACE: Duration = Duration::from_secs(5);
 const NO_ERROR_COLUMN: &str = "the table has no column last_error";
 
 /// Why the members of a group wait.
@@ -39,6 +42,8 @@ const NO_ERROR_COLUMN: &str = "the table has no column last_error";
 pub enum Cause {
     /// No route matches the event, or it names a destination that is not configured.
     NoRoute,
+    /// Workers are running, but none of them takes the event's type.
+    Untaken,
     /// The last attempt failed.
     Failed,
     /// The message failed while no other message succeeded, so its attempts do not count yet.
@@ -62,6 +67,7 @@ impl Cause {
     pub const fn word(self) -> &'static str {
         match self {
             Self::NoRoute => "no_route",
+            Self::Untaken => "untaken",
             Self::Failed => "failed",
             Self::Held => "held",
             Self::Behind => "behind",
@@ -148,12 +154,20 @@ impl Groups {
 /// Groups the stuck events of an outbox, reading up to `limit` rows of each kind.
 pub async fn events(config: &Config, outbox: &Outbox, limit: u32) -> Result<Groups, StoreError> {
     let WaitingEvents { events, truncated, keeps_errors, .. } = outbox.waiting(limit).await?;
-    let mut members: Vec<_> =
-        events.into_iter().filter_map(|event| stuck_event(config, event, keeps_errors)).collect();
+    let may_be_untaken = config.direct_consumers().next().is_some() && events.iter().any(is_left_waiting);
+    let taken =
+        if may_be_untaken { TakenTypes::read(outbox.database()).await } else { Ok(TakenTypes::default()) };
+    let taken_failure =
+        taken.as_ref().err().map(|error| format!("the running workers cannot be read: {error}"));
+    let taken = taken.unwrap_or_default();
+
+    let member =
+        |event| untaken_event(config, &taken, &event).or_else(|| stuck_event(config, event, keeps_errors));
+    let mut members: Vec<_> = events.into_iter().filter_map(member).collect();
     let pauses = if members.is_empty() { Ok(Vec::new()) } else { outbox.database().pauses().await };
     // The groups are still useful without the pauses.
     let failure = pauses.as_ref().err().filter(|error| !is_missing(error));
-    let failure = failure.map(|error| format!("the pauses cannot be read: {error}"));
+    let failure = failure.map(|error| format!("the pauses cannot be read: {error}")).or(taken_failure);
     let pauses = pauses.unwrap_or_default();
     // Blame the pause for the events of a paused destination, unless they have failed.
     for member in &mut members {
@@ -204,6 +218,26 @@ pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
     });
     let members = parked.chain(old.into_iter().map(|message| member(message, Cause::OlderThanPurge)));
     Ok(Groups::of(members.collect(), truncated))
+}
+
+fn is_left_waiting(event: &WaitingEvent) -> bool {
+    !event.claimed && matches!(event.due, Due::Since(overdue) if overdue >= UNTAKEN_GRACE)
+}
+
+/// Returns a group of this one event if no running worker takes its type.
+fn untaken_event(config: &Config, taken: &TakenTypes, event: &WaitingEvent) -> Option<Group> {
+    let Due::Since(age) = event.due else { return None };
+    let destination = reach::destination(config, &event.event_type, event.destination.as_deref()).ok()?;
+    (is_left_waiting(event) && taken.lacks(destination.as_str(), &event.event_type)).then(|| Group {
+        target: Some(destination.to_string()),
+        cause: Cause::Untaken,
+        error: "no running worker takes this event type".into(),
+        count: 1,
+        age,
+        example: Some(event.event_id.clone()),
+        event_types: BTreeSet::from([event.event_type.clone()]),
+        next_attempt: None,
+    })
 }
 
 /// Returns `None` for an event that is progressing normally or that its producer has scheduled.

@@ -34,7 +34,12 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 /// Number of outages that must never dead-letter a healthy event, whatever their timing (P1).
 const OUTAGES_MAX: u64 = 3;
 /// Maximum delay of a healthy event behind failing ones, which look like an outage until a success (P2).
-const DELAY_MAX: Duration = Duration::from_mins(3);
+const DELAY_MAX: Duration = Duration::from_secs(20);
+/// The same for a healthy event in their batch.
+const DELAY_IN_BATCH_MAX: Duration = Duration::from_mins(1);
+/// The same for a later event if only a probe can reach it. Every second probe is the newest event, and a success lets the
+/// failing events open the circuit again.
+const PROBED_DELAY_MAX: Duration = Duration::from_mins(3);
 /// Of the seeds with failing events, one in this many also runs a large batch of them.
 const SEEDS_PER_LARGE_BATCH: u64 = 50;
 /// Time after the last outage by which every event that can finish must have finished (P3).
@@ -62,6 +67,11 @@ impl Symptom {
         Self::Hang,
         Self::Reset,
     ];
+
+    /// Returns whether first calls pass the circuit that this symptom has opened.
+    pub const fn is_refusal(self) -> bool {
+        matches!(self, Self::Status(401 | 403 | 404))
+    }
 
     pub(crate) fn outcome(self) -> Outcome {
         let failed = |kind, status, retry_after| {
@@ -199,13 +209,14 @@ impl Scenario {
         }
     }
 
-    /// Returns a scenario with healthy events behind 300 failing ones, and no other traffic.
+    /// Returns a scenario with healthy events behind 300 failing ones, or among them, and no other traffic.
     fn large_batch(seed: u64) -> Self {
-        let batch = [vec![Payload::Failing; 300], vec![Payload::Healthy; 10]].concat();
-        let symptom = match seed / SEEDS_PER_LARGE_BATCH % 3 {
-            0 => Symptom::Status(500),
-            1 => Symptom::Hang,
-            _ => Symptom::Status(403),
+        let behind = [vec![Payload::Failing; 300], vec![Payload::Healthy; 10]].concat();
+        let among = [vec![Payload::Failing; 9], vec![Payload::Healthy]].concat().repeat(30);
+        let (batch, symptom) = match seed / SEEDS_PER_LARGE_BATCH % 3 {
+            0 => (behind, Symptom::Status(500)),
+            1 => (behind, Symptom::Hang),
+            _ => (among, Symptom::Status(403)),
         };
         let retry = RetryPolicy { base: Duration::from_secs(5), ..RetryPolicy::default() };
 
@@ -423,10 +434,14 @@ impl Run<'_> {
         let error = match to {
             Transition::Sent(_) => {
                 event.status = Status::Sent;
-                // The probes reach an event in the batch only after the events on one side of it.
-                let in_time = event.took <= DELAY_MAX
-                    || row < self.scenario.batch.len()
-                    || !self.scenario.outages.is_empty();
+                let limit = match (self.scenario.symptom.is_refusal(), row < self.scenario.batch.len()) {
+                    (true, true) => DELAY_IN_BATCH_MAX,
+                    (true, false) => DELAY_MAX,
+                    // The probes reach an event in the batch only after the events on one side of it. P3 bounds that.
+                    (false, true) => Duration::MAX,
+                    (false, false) => PROBED_DELAY_MAX,
+                };
+                let in_time = event.took <= limit || !self.scenario.outages.is_empty();
                 require!(
                     self.log,
                     "P2",

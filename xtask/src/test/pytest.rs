@@ -81,7 +81,9 @@ impl Suite {
 
     pub fn services(self, is_full: bool) -> Vec<Service> {
         let mut services = vec![Service::Mysql, Service::Postgres, Service::Rabbitmq4];
-        if self.step == Step::Frameworks {
+        if self.step == Step::Clients {
+            services.push(Service::Pgbouncer);
+        } else if self.step == Step::Frameworks {
             services.push(Service::Kafka);
             if is_full {
                 services.extend([Service::Rocketmq, Service::Rocketmq4, Service::Rocketmq4b]);

@@ -156,7 +156,7 @@ fn refused(reason: impl Into<String>) -> Outcome {
 
 impl Destination for AwsDestination {
     /// Both modes are alike, because each entry of a batch has its own result.
-    async fn publish(&self, _: PublishMode, Publish { event, route, deadline }: Publish) -> Outcome {
+    async fn publish(&self, _: PublishMode, Publish { event, route, deadline, .. }: Publish) -> Outcome {
         let deadline = self.origin + deadline.since_origin();
         let service = self.broker.connect.service;
         if let Err(error) = check_name(service, &route.key) {

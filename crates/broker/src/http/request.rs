@@ -11,6 +11,7 @@ use bytes::Bytes;
 use consign_core::event::{Event, OUTBOX_HEADER};
 use consign_core::forwarded::forwarded_json;
 use consign_core::json::{Json, unmarked};
+use consign_core::lease::PublishAttempt;
 use consign_core::route::DestinationName;
 use hyper::Method;
 use hyper::header::{
@@ -50,7 +51,12 @@ pub enum Encoding {
 }
 
 /// Builds the parts of the request that do not depend on the idempotency key. Fails if the event is invalid.
-pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> Result<HttpRequest, String> {
+pub(super) fn post(
+    options: &Options,
+    name: &DestinationName,
+    event: &Event,
+    attempt: PublishAttempt,
+) -> Result<HttpRequest, String> {
     let payload = event.payload.clone().unwrap_or_default();
     let (body, media) = match options.encoding {
         // An oversized payload is not parsed. It takes the next arm, and fails the size check below.
@@ -93,7 +99,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     }
     // A push passes on headers of the consumed message to its handler, as one JSON value.
     if event.pushed_by().is_some() {
-        set(&mut request, FORWARDED_HEADER, &forwarded_json(&event.headers)?)?;
+        set(&mut request, FORWARDED_HEADER, &forwarded_json(&event.headers, attempt)?)?;
     }
 
     if options.encoding == Encoding::CloudEvents {
@@ -113,7 +119,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
 /// Returns the request that would be sent for an event. Leaves out the idempotency key, and the parts that may be
 /// secret: the URL's path, the credentials and the signatures.
 pub fn preview(options: &Options, name: &DestinationName, event: &Event) -> Result<WireMessage, String> {
-    let (head, body) = post(options, name, event)?.into_parts();
+    let (head, body) = post(options, name, event, PublishAttempt::default())?.into_parts();
     let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
     Ok(WireMessage {
         address: vec![("url", options.url.to_string())],

@@ -4,6 +4,7 @@
 //!
 //! - `Decided`: the provider gave a final answer.
 //! - `Invalid`: the provider rejected the request as invalid, and did nothing.
+//! - `Rejected`: a client package rejected the message for good.
 //! - `Undone`: the call certainly had no effect.
 //! - `Open`: the call may have had an effect.
 //! - `Stuck`: the provider stored a failure under the idempotency key, and will replay it to every retry.
@@ -14,11 +15,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use consign_core::effect::{Answer, LearntBy, Reply, Verdict};
 use consign_core::event::Event;
-use consign_core::failure::reason::{DATABASE_FAILING, LOCKED_MARKER, RETRY_LATER_REMARK};
+use consign_core::failure::reason::RETRY_LATER_REMARK;
 use consign_core::json::{Json, unmarked};
 use consign_core::outcome::{Answerer, FailedAnswer, FailureKind, Outcome, answer_detail, answer_reason};
 
 use super::connection::HttpResponse;
+use super::package::{PackageAnswer, RESULT_HEADER};
 use super::{Credentials, Options, Url, wall_clock};
 
 /// Default retry delay when the provider is still processing an earlier attempt.
@@ -292,6 +294,14 @@ pub(super) fn interpret(
         Err(remark) => return in_doubt(remark),
     };
 
+    if let Some(result) = response.header(RESULT_HEADER).filter(|_| is_push && rule.is_none())
+        && let body = response.shown_body(options, sent)
+        && let Some(reply) =
+            (PackageAnswer { result, status, retry_after, body }).interpret(|| answer(Verdict::Rejected))
+    {
+        return reply;
+    }
+
     let meaning = match (rule, status) {
         (Some(rule), _) => rule.meaning,
         // A proxy, a stub or a catch-all route answers 200 although no handler has run.
@@ -301,18 +311,9 @@ pub(super) fn interpret(
         (None, 200..=299) if is_push && response.is_web_page() => {
             return in_doubt(" with a web page, which must be a proxy's or a login's; check the URL");
         }
-        // No handler can run, so this pauses the type like a 503.
-        (None, 500) if is_push && String::from_utf8_lossy(&response.body).contains(DATABASE_FAILING) => {
-            let detail = answer_detail(status, "", response.shown_body(options, sent));
-            let pause = Some(retry_after.unwrap_or_default());
-            let answer = FailedAnswer::new(Answerer::Handler, FailureKind::InDoubt, status, &detail, pause);
-            return Reply::Open(Outcome::Failed(answer));
-        }
         // The handler asks to retry this message later. A limit on all requests comes with 429 or 503.
         (None, 500) if is_push && retry_after.is_some() => {
-            let has_run = !response.body.starts_with(LOCKED_MARKER.as_bytes());
-            let kind = if has_run { FailureKind::RetryLater } else { FailureKind::NotRun };
-            return Reply::Open(failed(kind, RETRY_LATER_REMARK));
+            return Reply::Open(failed(FailureKind::RetryLater, RETRY_LATER_REMARK));
         }
         (None, _) if receiver.is_success(status) => Meaning::Decided(Verdict::Confirmed),
         (None, 302 | SEE_OTHER) if receiver != ReceiverKind::Provider && retry_after.is_none() => {

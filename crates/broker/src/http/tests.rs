@@ -31,7 +31,7 @@ pub(super) fn event(aggregate: &str, payload: &str) -> Event {
 
 pub(super) fn sealed(options: &Options, event: &Event) -> Result<HttpRequest, String> {
     request::authorize_and_sign(
-        request::post(options, &DestinationName::new("pay"), event)?,
+        request::post(options, &DestinationName::new("pay"), event, PublishAttempt::default())?,
         options,
         &options.credentials,
         event,

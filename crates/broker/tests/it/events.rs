@@ -8,7 +8,7 @@ use consign_conformance::proxy::{Cut, Direction, Flow, Proxy};
 use consign_core::delivery::{Delivery, Message, Receipt, ReceiptLost};
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::inbox::Failed;
-use consign_core::lease::Publish;
+use consign_core::lease::{Publish, PublishAttempt};
 use consign_core::outcome::Proof;
 use consign_core::ports::{Destination, Readiness, Source};
 use consign_core::route::{DestinationName, Route};
@@ -40,7 +40,7 @@ pub fn event(id: impl Into<String>, payload: impl Into<Bytes>) -> Event {
 /// `origin`.
 pub fn publish(event: Event, key: &str, origin: Instant, wait: Duration) -> Publish {
     let deadline = Monotonic::new(origin.elapsed() + wait);
-    Publish { event: Arc::new(event), route: route(key), deadline }
+    Publish { event: Arc::new(event), route: route(key), deadline, attempt: PublishAttempt::default() }
 }
 
 pub fn route(key: &str) -> Route {

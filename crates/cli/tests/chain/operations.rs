@@ -22,7 +22,9 @@ mod pasting;
 mod pause;
 mod purge;
 mod push_policy;
+mod push_results;
 mod push_settings;
+mod push_types;
 pub mod pushes;
 mod readiness;
 pub mod reconcile;
@@ -104,4 +106,30 @@ macro_rules! on_postgres {
     };
 }
 
-pub(crate) use {on_both, on_postgres, on_sqlite};
+/// Runs each test, which takes a `Database`, on SQLite, PostgreSQL and MySQL.
+macro_rules! on_each_database {
+    ($($name:ident)*) => {$(
+        mod $name {
+            use crate::harness::Database;
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn sqlite() {
+                super::$name(Database::Sqlite).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            #[ignore = "needs PostgreSQL"]
+            async fn postgres() {
+                super::$name(Database::Postgres).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            #[ignore = "needs MySQL"]
+            async fn mysql() {
+                super::$name(Database::MySql).await;
+            }
+        }
+    )*};
+}
+
+pub(crate) use {on_both, on_each_database, on_postgres, on_sqlite};

@@ -7,39 +7,13 @@ use serde_json::Value;
 use crate::harness::command::{doctor_finding, run_command, run_json, set_up};
 use crate::harness::config::COMPETING;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
+use crate::operations::on_each_database;
 use crate::operations::pushes::Handler;
 use crate::web::Client;
 
 mod collisions;
 mod failures;
 mod resources;
-
-/// Runs each test on SQLite, PostgreSQL and MySQL.
-macro_rules! on_each_database {
-    ($($name:ident)*) => {$(
-        mod $name {
-            use crate::harness::Database;
-
-            #[tokio::test(flavor = "multi_thread")]
-            async fn sqlite() {
-                super::$name(Database::Sqlite).await;
-            }
-
-            #[tokio::test(flavor = "multi_thread")]
-            #[ignore = "needs PostgreSQL"]
-            async fn postgres() {
-                super::$name(Database::Postgres).await;
-            }
-
-            #[tokio::test(flavor = "multi_thread")]
-            #[ignore = "needs MySQL"]
-            async fn mysql() {
-                super::$name(Database::MySql).await;
-            }
-        }
-    )*};
-}
-use on_each_database;
 
 on_each_database! {
     a_reload_starts_new_outboxes_and_stops_removed_ones

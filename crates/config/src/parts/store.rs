@@ -62,7 +62,7 @@ pub struct Store {
     /// Limits the connections to each server to `store.server_connections`.
     servers: Arc<Servers>,
     /// Whether the connections of `home` count towards `store.server_connections`, as those of the shards always
-    /// do. True if the config had shards when the store was opened.
+    /// do. True if the config stated that limit, or had shards, when the store was opened.
     is_bounded: bool,
 }
 

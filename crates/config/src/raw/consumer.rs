@@ -47,7 +47,7 @@ sections! {
         /// from `source` goes through the first outbox in the `[store]` database, and `message_bytes_max` is then at
         /// most 1048576, which is also its default. Without `source`, the only other keys are `name`, `events`,
         /// `signing_files`, `success_status`, `concurrency`, `ordered`, `applied`, `keeps_records`,
-        /// `processing_seconds`, `attempts_max` and `retry_delay_seconds`.
+        /// `processing_seconds`, `attempts_max`, `retry_delay_seconds`, `only_types`, `except_types` and `timeout_seconds`.
         pub push_to: Option<String>,
         /// With a URL in `push_to`: files with the keys that sign each request, as for an HTTP destination.
         pub signing_files: Vec<String>,
@@ -56,6 +56,14 @@ sections! {
         pub success_status: Option<u64>,
         /// With a URL in `push_to`: the maximum number of handlers that each process runs at once, 1 to 1000. Default: 8.
         pub concurrency: Option<u64>,
+        /// With `push_to` and no `source`: this process [takes only these event types](../guides/worker.md#workers-for-some-types),
+        /// and leaves the other events to the other processes of the consumer.
+        pub only_types: Vec<String>,
+        /// Instead of `only_types`: this process takes all event types but these.
+        pub except_types: Vec<String>,
+        /// With `push_to` and no `source`: the event types that have their own timeout, such as `{ Export = 600 }`. Each is
+        /// from 1 to 86400.
+        pub timeout_seconds: BTreeMap<String, u64>,
         /// With `push_to`: pushes a message only after the previous one of its aggregate has succeeded, and takes a
         /// [record's key or FIFO group](../behaviour/order.md#pushes) as the aggregate. This states `relay.mode = "ordered"`.
         pub ordered: bool,

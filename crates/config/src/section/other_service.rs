@@ -97,6 +97,7 @@ pub fn read_other_services(
             tls: tls.clone(),
             connections: 2,
             server_connections,
+            states_server_connections: false,
             is_single_writer: false,
         });
         (name, Neighbour { config: config.map(|file| checker.path(&file)), store })

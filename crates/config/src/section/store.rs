@@ -48,6 +48,8 @@ pub struct StoreConfig {
     pub connections: u32,
     /// The most connections of a process to one server, if outboxes have their own databases.
     pub server_connections: u32,
+    /// Whether the config states that limit, so that it also applies to a single database.
+    pub states_server_connections: bool,
     /// Whether all writes go to one node of a cluster. It also applies to outboxes in other databases.
     pub is_single_writer: bool,
 }
@@ -90,6 +92,7 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
     };
     let connections = checker.within("store.connections", raw.connections, 1..=1000);
     let server_connections = checker.within("store.server_connections", raw.server_connections, 2..=10_000);
+    let states_server_connections = checker.has("store.server_connections");
     let is_single_writer = raw.single_writer;
     let url = checker.required("store.url", raw.url.take(), EXAMPLE)?;
     if let Some(path) = checker.sqlite_path(&url) {
@@ -100,6 +103,7 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
             tls: Tls::AsUrl,
             connections,
             server_connections,
+            states_server_connections,
             is_single_writer,
         });
     }
@@ -109,7 +113,14 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
     if let (Some(region), Some(url)) = (raw.aws_iam_region, database.server_url_mut()) {
         crate::connection::iam::log_in_to_rds(checker, "store", url, &tls, region);
     }
-    Some(StoreConfig { database, tls, connections, server_connections, is_single_writer })
+    Some(StoreConfig {
+        database,
+        tls,
+        connections,
+        server_connections,
+        states_server_connections,
+        is_single_writer,
+    })
 }
 
 /// Resolves the path of a `sqlite:` URL.

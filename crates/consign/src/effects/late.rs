@@ -3,11 +3,12 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use consign_broker::http::RequestSlot;
 use consign_core::event::EventId;
 use consign_core::outcome::{Outcome, UnknownReason};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 /// The pushes of one outbox that keep a slot, until the relay asks for their outcome. The slots bound their number.
@@ -16,7 +17,7 @@ pub(super) struct LatePushes(Arc<Mutex<HashMap<EventId, oneshot::Receiver<Outcom
 
 impl LatePushes {
     /// Holds the `slot` until the task of the `call` has ended, even if the relay stops earlier.
-    pub fn follow(&self, event: EventId, call: JoinHandle<Option<Outcome>>, slot: OwnedSemaphorePermit) {
+    pub fn follow(&self, event: EventId, call: JoinHandle<Option<Outcome>>, slot: RequestSlot) {
         let (to_relay, outcome) = oneshot::channel();
         self.lock().insert(event.clone(), outcome);
 

@@ -16,7 +16,7 @@ use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::filter::NoFilter;
 use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{HandlerError, Inbox};
-use consign_core::lease::Publish;
+use consign_core::lease::{Publish, PublishAttempt};
 use consign_core::outcome::Outcome;
 use consign_core::ports::Parking;
 use consign_core::ports::{Destination, InboxStore, InboxTransaction, PublishMode, Source};
@@ -190,7 +190,10 @@ impl World {
         let route = Route { destination: DestinationName::new("points"), key: "OrderPaid".into() };
         let deadline = clock.now().plus(LONG);
         let outcome = destination
-            .publish(PublishMode::Window, Publish { event: Arc::new(event), route, deadline })
+            .publish(
+                PublishMode::Window,
+                Publish { event: Arc::new(event), route, deadline, attempt: PublishAttempt::default() },
+            )
             .await;
         assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
     }

@@ -24,7 +24,7 @@ use crate::event::{Aggregate, Event, EventId};
 use crate::failure::FailureVerdict;
 use crate::filter::DuplicateFilter;
 use crate::inbox::{Failed, ProcessError};
-use crate::lease::Publish;
+use crate::lease::{Publish, PublishAttempt};
 use crate::outcome::{FailedAnswer, Outcome};
 use crate::ports::{Destination, InboxStore, ParkReason, Parking, PublishMode, StoreError};
 use crate::route::Route;
@@ -278,6 +278,6 @@ where
         };
 
         let deadline = self.surroundings.now().plus(self.settings.publish_deadline);
-        Publish { event: Arc::new(event), route, deadline }
+        Publish { event: Arc::new(event), route, deadline, attempt: PublishAttempt::default() }
     }
 }

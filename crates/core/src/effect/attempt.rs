@@ -12,7 +12,7 @@ use super::{
 };
 use crate::answer::{Answer, Ending, Verdict};
 use crate::event::Event;
-use crate::outcome::{Answerer, Outcome, Proof, answer_detail};
+use crate::outcome::{Answerer, Outcome, Proof, answer_detail, package_detail};
 use crate::ports::StoreError;
 use crate::route::DestinationName;
 use crate::safeguard::Safeguard;
@@ -93,6 +93,11 @@ impl Attempt {
             Reply::Decided(answer) => return Ok(self.final_outcome(by, key, answer)),
             Reply::Invalid(answer) => {
                 (declined(by, self.answer_record(key, answer), Retry::MayHelp, ""), Effect::RuledOut)
+            }
+            Reply::Rejected(answer) => {
+                let reason = by.reason(&package_detail(answer.status.unwrap_or_default(), "", &answer.body));
+                let ending = Arc::new(self.answer_record(key, answer));
+                (Outcome::Declined { reason, ending, for_good: true }, Effect::RuledOut)
             }
             Reply::Stuck(answer) => {
                 let why = ", and stored that failure under the idempotency key, so the effect may have been done: \

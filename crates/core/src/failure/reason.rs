@@ -25,10 +25,8 @@ const WAITING: &str = " (waits for a successful call to ";
 const WAITING_FOR_ROUTE: &str = " (waits for the recovery of route ";
 /// Follows the status 500 if a handler asks to retry this one message later.
 pub const RETRY_LATER_REMARK: &str = " and `Retry-After`";
-/// Part of the protocol of the client packages: their answer begins with this text if a push cannot lock its marker.
-pub const LOCKED_MARKER: &str = "the marker is locked:";
-/// Their answer contains this text if the inbox's database cannot be reached.
-pub const DATABASE_FAILING: &str = "the database is failing";
+/// The answer of a client package begins with this text if a push cannot lock its marker.
+const LOCKED_MARKER: &str = "the marker is locked:";
 /// The detail of [`FailureReason::Unknown`] after the timeout of a call.
 pub(crate) const NO_RESPONSE: &str = "no response arrived before the deadline";
 /// The details of [`FailureReason::Unknown`] while a push keeps its slot: soon after its timeout, and later.

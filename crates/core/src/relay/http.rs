@@ -14,7 +14,7 @@
 //! | 6 | After 100 failures in a row, a type starts one retry a second. First calls are never slowed. | `state` |
 //! | 7 | From a type's success, or the relay's start, until its next failure, its retries start early, unless a failure has counted against them. | `early` |
 //! | 8 | An unsent request pauses the destination. A handler's 429, or a 503 with `Retry-After`, pauses the type, and `Retry-After` a provider, unless it concerns one event. Neither is an attempt. | `judge` |
-//! | 9 | Five failed first calls in a row open a provider's circuit. Its probes alternate between the newest untried event and the longest due. | `state`, `claims` |
+//! | 9 | Five failed first calls in a row open a provider's circuit. Its probes alternate between the newest untried event and the longest due. After a refusal, first calls pass. | `state`, `claims` |
 //! | 10 | A failure counts against its event if the type's last two first calls succeeded, one of them since the event's last counted failure. Ten make a dead letter. | `judge` |
 //! | 11 | A user's limit counts every attempt, and disables rule 7. | `judge` |
 //! | 12 | In ordered mode, a later event of an aggregate is postponed once, and woken when its predecessor has ended. | the store |

@@ -98,8 +98,6 @@ const SCENARIOS: &[Scenario] = &[
         exceptions: &[
             // The run opens the circuit, and the healthy events among it wait for their turn to probe.
             (RouteCircuit, AllFailing, Late),
-            // The same for a provider, whose circuit opens again after each successful probe.
-            (Evidence, SomeFailing, Late),
             // This cannot be told from a full queue without sending every row to the queue's neighbours.
             (Stall, Nothing, Late),
         ],
@@ -111,8 +109,8 @@ const SCENARIOS: &[Scenario] = &[
         has_broken_route: true,
         expected: (Nothing, Prompt),
         exceptions: &[
-            // All event types of a provider share one URL, so the failing events open its circuit.
-            (Evidence, Nothing, Late),
+            // All event types of a provider share one URL, so their events are compared with each other.
+            (Evidence, AllFailing, Prompt),
             // After a minute the rows wait in the retry table, so that the leader need not read them again and again.
             (Stall, AllFailing, Prompt),
             // An unreadable row has no known route.

@@ -27,6 +27,11 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
             "add the route or the destination to the config of the relays, then send them SIGHUP for a route or restart \
              them for a destination; the events wait until then".to_owned(),
         ),
+        Cause::Untaken => {
+            let severity = if group.age >= GRACE { Severity::Error } else { Severity::Warning };
+            let fix = format!("start a worker that takes {}; the events wait until then", event_types(group));
+            ("type-untaken", severity, fix)
+        }
         Cause::Failed if group.has_locked_markers() => {
             let severity = if group.age >= SLOW_HANDLER_MAX { Severity::Error } else { Severity::Warning };
             ("push-marker-locked", severity, slow_handler_fix(group))

@@ -48,6 +48,8 @@ const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub struct Servers {
     connections_max: usize,
+    /// The part of the bound for which all logins compete.
+    common: usize,
     /// The [`ServerPool`] of each host and port. Its type depends on the driver.
     pools: Mutex<HashMap<String, Arc<dyn Any + Send + Sync>>>,
 }
@@ -64,7 +66,15 @@ pub struct LoginKey {
 impl Servers {
     /// `connections_max` is the bound for each server.
     pub fn new(connections_max: u32) -> Self {
-        Self { connections_max: connections_max.max(1) as usize, pools: Mutex::default() }
+        let connections_max = connections_max.max(1) as usize;
+        Self { connections_max, common: COMMON_MAX.min(connections_max.div_ceil(2)), pools: Mutex::default() }
+    }
+
+    /// Like [`Self::new`], for a single login, which can then use the whole bound.
+    pub fn for_one_login(connections_max: u32, has_listener: bool) -> Self {
+        let servers = Self::new(connections_max);
+        let reserved = 1 + usize::from(has_listener);
+        Self { common: servers.connections_max.saturating_sub(reserved), ..servers }
     }
 
     /// Returns a handle to `database` that stays within the bound of its server. Only the transactions of consumers'
@@ -75,21 +85,17 @@ impl Servers {
 
     /// Returns the number of connections that can be reserved for logins and listeners.
     pub fn reservable(&self) -> usize {
-        self.connections_max - self.common()
+        self.connections_max - self.common
     }
 
     /// Returns the most connections to a server with this many logins and listeners.
     pub fn connections_for(&self, reservations: usize) -> usize {
-        self.common() + reservations.min(self.reservable())
-    }
-
-    fn common(&self) -> usize {
-        COMMON_MAX.min(self.connections_max.div_ceil(2))
+        self.common + reservations.min(self.reservable())
     }
 
     pub(super) fn login<S: Server>(&self, key: &LoginKey) -> Arc<ServerLogin<S>> {
         let mut pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner);
-        let create = || ServerPool::<S>::start(self.common(), self.reservable()) as Arc<_>;
+        let create = || ServerPool::<S>::start(self.common, self.reservable()) as Arc<_>;
         let pool = Arc::clone(pools.entry(key.server.clone()).or_insert_with(create));
         pool.downcast::<ServerPool<S>>().expect("a server has one engine").login(&key.login)
     }

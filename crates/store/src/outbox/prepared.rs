@@ -78,6 +78,7 @@ pub(crate) struct Prepared {
     pub(crate) settle_release: Sql,
     pub(crate) settle_postpone: Sql,
     pub(crate) settle_dead: Sql,
+    pub(crate) settle_dead_unblocking: Sql,
     pub(crate) settle_inspect: Sql,
     /// Like `settle_inspect`, without locks, for rows that the transaction has just written.
     pub(crate) inspect_own_rows: Sql,
@@ -196,6 +197,9 @@ impl Prepared {
         table_flags.extend(preserved_timestamps(session, mapping, &shape, is_view).await?);
 
         let text = |file| Sql::with_flags(dialect, file, names, &shape, table_flags.iter().copied());
+        let variant = |file, flag| {
+            Sql::with_flags(dialect, file, names, &shape, table_flags.iter().copied().chain([(flag, true)]))
+        };
         let optional = OptionalColumns::of(&shape);
         Ok(Self {
             packet_bytes_max: session.packet_bytes_max().await?,
@@ -211,10 +215,8 @@ impl Prepared {
             claim_purpose: if has_pending_index { Purpose::OrderedRead } else { Purpose::Claim },
             labels_publications,
             claim_mark: text(sql::CLAIM_MARK),
-            claim_mark_without_leader: (!dialect.locks_subqueries).then(|| {
-                let flags = table_flags.iter().copied().chain([(Flag::WITHOUT_LEADER, true)]);
-                Sql::with_flags(dialect, sql::CLAIM_MARK, names, &shape, flags)
-            }),
+            claim_mark_without_leader: (!dialect.locks_subqueries)
+                .then(|| variant(sql::CLAIM_MARK, Flag::WITHOUT_LEADER)),
             claim_read: text(sql::CLAIM_READ),
             settle_sent: text(if deletes_sent { sql::SETTLE_DELETE } else { sql::SETTLE_SENT }),
             settle_sent_mixed: (!deletes_sent).then(|| text(sql::SETTLE_SENT_MIXED)),
@@ -222,14 +224,9 @@ impl Prepared {
             settle_release: text(sql::SETTLE_RELEASE),
             settle_postpone: text(sql::SETTLE_POSTPONE),
             settle_dead: text(sql::SETTLE_DEAD),
+            settle_dead_unblocking: variant(sql::SETTLE_DEAD, Flag::UNBLOCKING),
             settle_inspect: text(sql::SETTLE_INSPECT),
-            inspect_own_rows: Sql::with_flags(
-                dialect,
-                sql::SETTLE_INSPECT,
-                names,
-                &shape,
-                table_flags.iter().copied().chain([(Flag::OWN_ROWS, true)]),
-            ),
+            inspect_own_rows: variant(sql::SETTLE_INSPECT, Flag::OWN_ROWS),
             sweep_select: text(sql::SWEEP_SELECT),
             sweep_return: text(sql::SWEEP_RETURN),
             sweep_dead: text(sql::SWEEP_DEAD),

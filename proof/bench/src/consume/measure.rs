@@ -25,7 +25,7 @@ use consign_core::delivery::Delivery;
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::filter::NoFilter;
 use consign_core::inbox::{HandlerError, Inbox};
-use consign_core::lease::Publish;
+use consign_core::lease::{Publish, PublishAttempt};
 use consign_core::outcome::Outcome;
 use consign_core::ports::{Destination, InboxTransaction, PublishMode, Source};
 use consign_core::route::{DestinationName, Route};
@@ -195,7 +195,10 @@ async fn publish(scratch: &Scratch, deliveries: u32, repeats: f64) -> anyhow::Re
     let outcomes = stream::iter(orders).map(|order| {
         let deadline = clock.now().plus(Duration::from_mins(1));
         let route = Route { destination: DestinationName::new(NAME), key: NAME.into() };
-        destination.publish(PublishMode::Window, Publish { event: Arc::new(paid(order)), route, deadline })
+        destination.publish(
+            PublishMode::Window,
+            Publish { event: Arc::new(paid(order)), route, deadline, attempt: PublishAttempt::default() },
+        )
     });
     let mut outcomes = outcomes.buffer_unordered(IN_FLIGHT);
     while let Some(outcome) = outcomes.next().await {

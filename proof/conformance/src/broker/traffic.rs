@@ -8,7 +8,7 @@ use consign_core::delivery::{Delivery, Message, Receipt, ReceiptLost};
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::guard::Progress;
 use consign_core::inbox::{Failed, Handler, HandlerError, Inbox, Processed};
-use consign_core::lease::Publish;
+use consign_core::lease::{Publish, PublishAttempt};
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::outcome::Outcome;
 use consign_core::ports::{
@@ -66,7 +66,12 @@ pub(crate) async fn publish_on<F: BrokerFixture>(
     route: Route,
     wait: Duration,
 ) -> Outcome {
-    let publish = Publish { event: Arc::new(event), route, deadline: fixture.now().plus(wait) };
+    let publish = Publish {
+        event: Arc::new(event),
+        route,
+        deadline: fixture.now().plus(wait),
+        attempt: PublishAttempt::default(),
+    };
     // The publish must end by its deadline. The extra time only allows for a slow machine.
     within(wait + Duration::from_secs(5), fixture.destination().publish(mode, publish)).await
 }

@@ -13,7 +13,7 @@ use consign_config::scratch::Scratch;
 use consign_core::delivery::Delivery;
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::inbox::Failed;
-use consign_core::lease::Publish;
+use consign_core::lease::{Publish, PublishAttempt};
 use consign_core::outcome::{Outcome, Proof};
 use consign_core::ports::{Destination, PublishMode, Readiness, Source};
 use consign_core::route::{DestinationName, Route};
@@ -68,7 +68,12 @@ impl Log {
             created_at_micros: None,
         });
         let route = Route { destination: DestinationName::new("lab"), key: self.name.clone() };
-        let publish = Publish { event, route, deadline: self.clock.now().plus(TIMEOUT) };
+        let publish = Publish {
+            event,
+            route,
+            deadline: self.clock.now().plus(TIMEOUT),
+            attempt: PublishAttempt::default(),
+        };
         match producer.publish(PublishMode::Window, publish).await {
             Outcome::Confirmed(_) => Ok(Answer::Taken),
             Outcome::Unroutable { .. } => Ok(Answer::NoQueue),

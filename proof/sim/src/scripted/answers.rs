@@ -38,6 +38,10 @@ pub fn fail() -> Answer {
     (QUICK, Outcome::Failed(FailedAnswer::new(Answerer::Handler, FailureKind::InDoubt, 500, "500", None)))
 }
 
+pub fn refuse() -> Answer {
+    (QUICK, Outcome::Failed(FailedAnswer::new(Answerer::Provider, FailureKind::Refused, 403, "403", None)))
+}
+
 pub fn rate_limit(retry_after: Duration) -> Answer {
     let answer = FailedAnswer::new(Answerer::Handler, FailureKind::Refused, 429, "429", Some(retry_after));
     (QUICK, Outcome::Failed(answer))

@@ -1,14 +1,16 @@
 //! Events that fail, alone or among healthy ones.
 
+use std::time::Duration;
+
 use consign_core::safeguard::Safeguard::{
-    BackoffDoubles, CountNeedsSuccess, CountedWaits, HealthPerType, NewestProbe, RepeatedFailures,
-    TwoWitnesses, UserLimit,
+    BackoffDoubles, CountNeedsSuccess, CountedWaits, HealthPerType, NewestProbe, RefusalsPass,
+    RepeatedFailures, TwoWitnesses, UserLimit,
 };
 
 use crate::options::millis;
 
 use super::Variant::{Broker, Competing, Distant, TwoRelays, Worker};
-use super::answers::{HOUR, SECOND, always_bad, flaky, in_millis, minutes, seconds};
+use super::answers::{HOUR, SECOND, always_bad, bad_until, flaky, in_millis, minutes, refuse, seconds};
 use super::system::{Setup, System};
 use super::{Script, at_most};
 
@@ -126,6 +128,21 @@ pub(super) const SCRIPTS: &[Script] = &[
             vec![system.wait("good", 100).as_secs()]
         },
         bounds: &[at_most(120, "s of delay", &[NewestProbe])],
+    },
+    Script {
+        name: "a provider's good events among 300 that it refuses",
+        setup: Setup::PROVIDER,
+        variants: &[TwoRelays, Broker, Distant],
+        run: |seed, setup| {
+            let mut system = System::new(seed, setup, bad_until(Duration::MAX, refuse()));
+            for _ in 0..10 {
+                system.commit("A", "bad", 30);
+                system.commit("A", "good", 1);
+                system.run(millis(10));
+            }
+            vec![system.run_until_ended("good", HOUR).as_secs()]
+        },
+        bounds: &[at_most(60, "s of delay", &[RefusalsPass])],
     },
 ];
 

@@ -7,7 +7,7 @@ use consign_core::retry::RetryPolicy;
 use consign_core::time::Monotonic;
 use consign_sim::log::RunLog;
 use consign_sim::options::millis;
-use consign_sim::provider::{EventResult, Payload, Scenario, Symptom};
+use consign_sim::provider::{DEADLINE, EventResult, Payload, Scenario, Symptom};
 use consign_sim::store::Status;
 
 const fn seconds(seconds: u64) -> Duration {
@@ -56,7 +56,12 @@ fn a_batch_of_failing_events_ends_and_does_not_hold_up_later_events() {
 
         let results = run(&scenario);
 
-        // The run has checked the delays of the healthy events (P2).
+        let delay = longest(&results, Payload::Healthy);
+        let end = longest(&results, Payload::Failing);
+        let (delay_max, end_max) =
+            if symptom.is_refusal() { (DEADLINE, seconds(300)) } else { (seconds(120), seconds(900)) };
+        assert!(delay <= delay_max, "{symptom:?}, {failing}: delayed by {delay:?}");
+        assert!(end <= end_max, "{symptom:?}, {failing}: ended after {end:?}");
         assert!(results[..failing].iter().all(|event| event.status == Status::Dead), "{symptom:?}");
     }
 }
@@ -67,6 +72,18 @@ fn a_probe_finds_the_healthy_event_behind_many_failing_ones() {
 
     let delay = longest(&results, Payload::Healthy);
     assert!(delay <= seconds(10), "{delay:?}");
+}
+
+#[test]
+fn refused_events_do_not_hold_up_the_healthy_ones_among_them() {
+    let batch = [(300, Payload::Failing), (100, Payload::Healthy), (100, Payload::Failing)];
+    let mut scenario = scenario(Symptom::Status(403), &batch);
+    scenario.settings.batch_rows = 50;
+
+    let results = run(&scenario);
+
+    let delay = longest(&results, Payload::Healthy);
+    assert!(delay <= seconds(60), "{delay:?}");
 }
 
 #[test]
@@ -109,7 +126,8 @@ fn a_long_outage_costs_few_calls_and_each_failed_row_names_its_cause() {
         let results = run(&scenario);
 
         let failed_calls: u32 = results.iter().map(|event| event.calls - 1).sum();
-        assert!(failed_calls <= 70, "{symptom:?}: {failed_calls}");
+        // After a refusal the outcome is known, so the relay tries each event once.
+        assert!(failed_calls <= if symptom.is_refusal() { 200 } else { 70 }, "{symptom:?}: {failed_calls}");
         assert!(
             results.iter().all(|event| (event.status, event.attempts) == (Status::Sent, event.calls)),
             "{symptom:?}"

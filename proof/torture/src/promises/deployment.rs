@@ -3,14 +3,17 @@
 //! No line that `init` wrote is changed. Environment variables give each relay its name and its addresses.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use consign_testkit::process::isolated;
 use consign_testkit::proxy::Proxy;
 use consign_testkit::random::{Random, unique_suffix};
 use consign_testkit::servers::{proxied, with_database};
 use consign_testkit::waiting::poll;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -31,8 +34,6 @@ pub const SCHEDULED_ROWS: u64 = 5000;
 pub const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const STORE_URL: &str = "CONSIGN__STORE__URL";
 const INIT_CONFIG: &str = "consign.toml";
-/// The config of a worker without options, as `clients/node/src/worker/config.ts` writes it.
-const WORKER_CONFIG: &str = include_str!("worker.toml");
 /// The processes share one machine, so they cannot all use the port that `init` writes.
 const ANY_PORT: (&str, &str) = ("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0");
 
@@ -109,7 +110,7 @@ impl Deployment {
         stage::run(programs[0], &init, &init_config).await?;
         let written = if row.has(Extra::Worker) {
             // The signing key is the one that `init` has written.
-            WORKER_CONFIG.replace("DATABASE_URL", &url).replace("PUSH_URL", &endpoint_url)
+            worker_config(&run.program, &endpoint_url)?.replace("${DATABASE_URL}", &url)
         } else {
             std::fs::read_to_string(&init_config)?
         };
@@ -346,4 +347,15 @@ fn second_route(row: Row, destination: &Destination, webhook: &Endpoint) -> Stri
     } else {
         String::new()
     }
+}
+
+/// Returns the config that a client package gets for a worker without options.
+fn worker_config(program: &Path, endpoint: &str) -> Result<String> {
+    let mut child =
+        isolated(program).arg("worker-config").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    let input = child.stdin.take().context("the child has no standard input")?;
+    serde_json::to_writer(input, &json!({ "name": "app", "endpoint": endpoint }))?;
+
+    let answer: Value = serde_json::from_slice(&child.wait_with_output()?.stdout)?;
+    Ok(answer["config"].as_str().with_context(|| format!("`worker-config` has answered {answer}"))?.into())
 }

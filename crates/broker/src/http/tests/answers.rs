@@ -170,20 +170,51 @@ fn a_handlers_request_for_a_later_retry_concerns_only_its_message() {
     assert_eq!(failure(503), (FailureKind::InDoubt, Some(Duration::from_mins(1))));
 }
 
-#[test]
-fn a_handler_that_could_not_run_is_told_from_one_that_failed() {
+fn package_reply(receiver: ReceiverKind, status: u16, result: &str, body: &str) -> Reply {
     let options = options("https://shop.example");
-    let failure = |headers, body| {
-        let response = response(500, headers, body);
-        match rules::interpret(&options, &options.credentials, ReceiverKind::Handler, &response, false) {
-            Reply::Open(Outcome::Failed(answer)) => (answer.kind, answer.retry_after.map(|it| it.as_secs())),
-            other => panic!("{other:?}"),
-        }
+    let mut headers = vec![("consign-result", result)];
+    headers.extend(["retry", "later", "busy"].contains(&result).then_some(("retry-after", "90000")));
+    rules::interpret(&options, &options.credentials, receiver, &response(status, &headers, body), false)
+}
+
+#[test]
+fn a_packages_header_says_how_its_handler_failed() {
+    for (status, result, kind, retry_after) in [
+        (500, "error", FailureKind::InDoubt, None),
+        (500, "retry", FailureKind::OwnBackoff, Some(90_000)),
+        (500, "later", FailureKind::RetryLater, Some(90_000)),
+        (500, "busy", FailureKind::NotRun, Some(90_000)),
+        (500, "unavailable", FailureKind::InDoubt, Some(0)),
+        (422, "given-up", FailureKind::GivenUp, None),
+        // A later version may add a value, and a proxy may replace the status.
+        (500, "new", FailureKind::InDoubt, None),
+        (502, "given-up", FailureKind::InDoubt, None),
+    ] {
+        let reply = package_reply(ReceiverKind::Handler, status, result, "the database is failing");
+
+        let (Reply::Open(Outcome::Failed(answer)) | Reply::Undone(Outcome::Failed(answer))) = reply else {
+            panic!("{result}: {reply:?}");
+        };
+        assert_eq!(
+            (answer.kind, answer.retry_after),
+            (kind, retry_after.map(Duration::from_secs)),
+            "{result}"
+        );
+    }
+}
+
+#[test]
+fn only_a_handler_can_reject_an_event_for_good_or_name_a_file() {
+    let body = "KeyError at jobs/mail2.py:17";
+    let reason = |receiver| match package_reply(receiver, 500, "error", body) {
+        Reply::Open(Outcome::Failed(answer)) => answer.reason,
+        other => panic!("{other:?}"),
     };
 
-    assert_eq!(failure(&[("retry-after", "15")], "the marker is locked: a"), (FailureKind::NotRun, Some(15)));
-    assert_eq!(failure(&[], "the database is failing (08006)"), (FailureKind::InDoubt, Some(0)));
-    assert_eq!(failure(&[], "the attempt failed (KeyError)"), (FailureKind::InDoubt, None));
+    assert!(matches!(package_reply(ReceiverKind::Handler, 422, "rejected", body), Reply::Rejected(_)));
+    assert!(matches!(package_reply(ReceiverKind::Provider, 422, "rejected", body), Reply::Invalid(_)));
+    assert!(reason(ReceiverKind::Handler).ends_with(body));
+    assert!(!reason(ReceiverKind::Provider).contains("mail2"));
 }
 
 #[test]

@@ -53,20 +53,24 @@ async fn pushes_from_a_queue_keep_their_slots_too() {
 async fn the_outboxes_of_a_process_share_the_kept_slots_and_a_shutdown_does_not_wait_for_them() {
     let handler = Handler::start().await;
     let outboxes = "[[outbox]]\ntable = 'outbox_event'\n[[outbox]]\nname = 'other'\ntable = 'other_event'";
-    let deployment = pushing_directly(&handler, &format!("concurrency = 1\n{outboxes}"));
+    let deployment = pushing_directly(&handler, &format!("concurrency = 2\n{outboxes}"));
     let insert_other = async |event_type: &str, payload: &str| {
         let values = format!("'other-{event_type}', '{event_type}', '{payload}'");
         deployment
             .run(&format!("INSERT INTO other_event (event_id, event_type, payload) VALUES ({values})"))
             .await;
     };
-    deployment.insert_event("mail", "Mail", r#"["hang"]"#).await;
     let program = Child::start("run", &deployment.config, &SHORT_TIMEOUT);
+    deployment.insert_event("first", "Billed", "[0]").await;
+    deployment.until(WAIT_LIMIT, SENT, 1).await;
+    deployment.insert_event("mail", "Mail", r#"["hang"]"#).await;
     deployment.until(WAIT_LIMIT, TIMED_OUT, 1).await;
 
     insert_other("Mail", r#"["hang"]"#).await;
     let refused = "SELECT COUNT(*) FROM other_event WHERE last_error LIKE '%all of its concurrency%'";
     deployment.until(WAIT_LIMIT, refused, 1).await;
+    insert_other("Billed", "[1]").await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM other_event WHERE status = 'SENT'", 1).await;
 
     assert_eq!(hanging_pushes(&handler), 1);
     drain(program).await;

@@ -1,6 +1,7 @@
 //! The rules for pushes that depend on the store's queries: quotas, followers and renewed leases. The simulator measures
 //! the others.
 
+use super::on_each_database;
 use super::pushes::Handler;
 use crate::harness::command::{run_command, run_trace, set_up};
 use crate::harness::events::numbers_table;
@@ -11,7 +12,7 @@ const SOURCE: &str = "[[outbox]]\ntable = 'outbox_event'\nid_prefix = 'a-'\n[out
      sent.sent_at = 'NOW'\ncolumns = { event_id = 'id', event_type = 'event_type', payload = 'payload' }\n";
 
 /// `relay` has the keys of that section, and may end with further sections.
-fn deploy(deployment: &Deployment, handler: &Handler, relay: &str, consumer: &str) {
+pub(super) fn deploy(deployment: &Deployment, handler: &Handler, relay: &str, consumer: &str) {
     deployment.write_config(&format!(
         "[store]\nurl = '{}'\n[relay]\npoll_max_milliseconds = 50\n{relay}\n\
          [[consumer]]\nname = 'app'\npush_to = '{}'\n{consumer}",
@@ -21,7 +22,7 @@ fn deploy(deployment: &Deployment, handler: &Handler, relay: &str, consumer: &st
     set_up(&deployment.config);
 }
 
-async fn until_pushed(deployment: &Deployment, handler: &Handler, body: &str, times: usize) {
+pub(super) async fn until_pushed(deployment: &Deployment, handler: &Handler, body: &str, times: usize) {
     let pushes = || handler.exchanges().iter().filter(|(_, sent, _)| sent == body.as_bytes()).count();
     deployment.eventually(WAIT_LIMIT, &format!("{times} pushes of {body}"), async || pushes() >= times).await;
 }
@@ -144,31 +145,6 @@ async fn a_lease_is_renewed_until_its_relay_is_killed(database: Database) {
 
     drop(first);
     until_pushed(&deployment, &handler, HANG, 2).await;
-}
-
-macro_rules! on_each_database {
-    ($($name:ident)+) => {$(
-        mod $name {
-            use super::Database;
-
-            #[tokio::test(flavor = "multi_thread")]
-            async fn on_sqlite() {
-                super::$name(Database::Sqlite).await;
-            }
-
-            #[tokio::test(flavor = "multi_thread")]
-            #[ignore = "needs PostgreSQL"]
-            async fn on_postgres() {
-                super::$name(Database::Postgres).await;
-            }
-
-            #[tokio::test(flavor = "multi_thread")]
-            #[ignore = "needs MySQL"]
-            async fn on_mysql() {
-                super::$name(Database::MySql).await;
-            }
-        }
-    )+};
 }
 
 on_each_database! {

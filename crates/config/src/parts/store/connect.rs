@@ -1,8 +1,8 @@
 //! Opens the configured databases: *home*, which is that of `[store]`, and the *shards*, which are those of
 //! outboxes with their own `url`.
 //!
-//! If a config has shards, all of its databases on one server share a *bound* on their connections,
-//! `store.server_connections`. A shard need not be reachable when it is opened, so its outage affects no other
+//! If a config has shards or states `store.server_connections`, all of its databases on one server share that *bound* on
+//! their connections. A shard need not be reachable when it is opened, so its outage affects no other
 //! outbox.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,8 +50,14 @@ pub async fn open_store(config: &Config) -> anyhow::Result<Store> {
 
 /// Opens the configured databases. `reach` selects which must be reachable.
 pub async fn open_store_to(config: &Config, reach: Reach) -> anyhow::Result<Store> {
-    let servers = Arc::new(Servers::new(config.store.server_connections));
-    let is_bounded = has_shards(config);
+    let bound = config.store.server_connections;
+    let bounds_one_database = config.store.states_server_connections && !has_shards(config);
+    let servers = Arc::new(if bounds_one_database {
+        Servers::for_one_login(bound, config.relay.listen_channel.is_some())
+    } else {
+        Servers::new(bound)
+    });
+    let is_bounded = bounds_one_database || has_shards(config);
     let mut home = open(&config.store.database, &config.store, reach).await?;
     if let Some(key) = login_key(&config.store.database).filter(|_| is_bounded) {
         home = servers.share(&home, &key);

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use consign_core::push_types::{PushTypes, TypeSelection};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 
 use crate::Config;
@@ -52,8 +53,14 @@ pub fn add_routes(
     context: &ConsumerContext<'_>,
     mut routes: RouteTable,
 ) -> RouteTable {
-    for (index, consumer) in consumers.iter().enumerate().filter(|(_, consumer)| is_direct(consumer)) {
+    for (index, consumer) in consumers.iter().enumerate() {
         let section = format!("consumer[{index}]");
+        if !is_direct(consumer) {
+            let text = "applies only to a consumer with push_to and no source: remove it";
+            checker.forbid(&section, &["only_types", "except_types", "timeout_seconds"], text);
+            continue;
+        }
+
         check_keys(checker, &section, consumer);
         let name = consumer.push_to.as_deref().unwrap_or_default();
         let destination = DestinationName::new(name);
@@ -78,8 +85,30 @@ pub fn add_routes(
                 Rule { event_type: event_type.clone(), destination: destination.clone(), key, retry: None };
             routes = routes.with_push_rule(rule);
         }
+        routes = routes.with_push_types(destination, read_types(checker, &section, consumer));
     }
     routes
+}
+
+fn read_types(checker: &mut Checker<'_>, section: &str, consumer: &RawConsumer) -> PushTypes {
+    let selection = match (&consumer.only_types[..], &consumer.except_types[..]) {
+        ([], []) => TypeSelection::All,
+        ([], except) => TypeSelection::Except(except.iter().cloned().collect()),
+        (only, _) => {
+            checker.forbid(
+                section,
+                &["except_types"],
+                "cannot be combined with only_types: remove one of them",
+            );
+            TypeSelection::Only(only.iter().cloned().collect())
+        }
+    };
+
+    let key = format!("{section}.timeout_seconds");
+    let timeouts = consumer.timeout_seconds.iter();
+    let timeouts =
+        timeouts.map(|(name, seconds)| (name.clone(), checker.seconds(&key, *seconds, 1..=86_400)));
+    PushTypes { selection, timeouts: timeouts.collect() }
 }
 
 fn check_keys(checker: &mut Checker<'_>, section: &str, consumer: &RawConsumer) {

@@ -95,7 +95,7 @@ impl HttpPolicy {
 
     /// Returns the most rows that the rules allow a lane.
     fn rows_allowed(&self, now: Monotonic, state: &TypeState, is_retry: bool) -> usize {
-        if self.gate(now, state) != Gate::All {
+        if self.gate(now, state, is_retry) != Gate::All {
             0
         } else if is_retry {
             self.retries_allowed(now, state)
@@ -127,7 +127,8 @@ impl HttpPolicy {
         let allowed = |it: &Candidate| self.rows_allowed(now, it.state, it.id.is_retry);
         let mut waiting: Vec<_> = self.waiting_lanes().collect();
         let slots = u32::try_from(self.limits.window).unwrap_or(u32::MAX);
-        let sharers = waiting.iter().filter(|it| self.gate(now, it.state) == Gate::All).count();
+        let sharers =
+            waiting.iter().filter(|it| self.gate(now, it.state, it.id.is_retry) == Gate::All).count();
         let share = span * slots / u32::try_from(sharers.max(1)).unwrap_or(u32::MAX);
         let rows_each = (rows_max / sharers.max(1)).max(1);
 
@@ -190,8 +191,10 @@ impl HttpPolicy {
     /// Returns the quota for a provider's probe, if one is due, and whether it is the newest untried event.
     fn probe_quota(&self, now: Monotonic) -> Option<(DestinationQuota, bool)> {
         let is_queued = self.queue.iter().any(|(id, _)| self.types[&id.event_type].health.is_none());
-        let mut lanes: Vec<_> =
-            self.waiting_lanes().filter(|it| self.gate(now, it.state) == Gate::Probe).collect();
+        let mut lanes: Vec<_> = self
+            .waiting_lanes()
+            .filter(|it| self.gate(now, it.state, it.id.is_retry) == Gate::Probe)
+            .collect();
         if is_queued || lanes.is_empty() || self.calls.len() >= self.limits.window {
             return None;
         }
@@ -376,9 +379,11 @@ impl<D: RandomSource> Relay<D> {
         let mut has_found_lane = false;
         for lane in filling.chain(claimed.left.iter().cloned()).collect::<BTreeSet<_>>() {
             let Some((name, _)) = quotas.destination_of(&lane) else { continue };
-            let is_push = self.routes.is_handler(name);
-            let Policy::Http(http) = &mut self.destination(name).policy else { continue };
-            let id = http.lane_id(lane.columns().1, lane.is_retry(), is_push);
+            if self.destinations[name].policy.is_broker() {
+                continue;
+            }
+            let id = self.lane_of_type(name, lane.columns().1, lane.is_retry(), self.routes.is_handler(name));
+            let http = self.http(name);
             let has_room = !http.has_many_types();
             let state = http.lane(&id);
             has_found_lane |= has_room && !state.is_waiting;
@@ -424,8 +429,9 @@ impl<D: RandomSource> Relay<D> {
     /// Records that the relay has finished its rows of an aggregate, so that the next claim wakes a postponed follower.
     pub(crate) fn record_chain_end(&mut self, now: Monotonic, last: &Settlement) {
         let claims = &mut self.lane_claims;
-        let may_have_followers =
-            !last.is_younger_than(WATCHED_AGE, now, self.settings.lease) || now < claims.reports_all_until;
+        let may_have_followers = !last.is_younger_than(WATCHED_AGE, now, self.settings.lease)
+            || now < claims.reports_all_until
+            || self.routes.selects_types();
         if claims.quotas.is_some() && may_have_followers && !Safeguard::WakeFollowers.is_disabled_by_test() {
             claims.finished.push(last.id().clone());
             self.wake(now);

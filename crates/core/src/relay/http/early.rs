@@ -60,7 +60,7 @@ impl HttpPolicy {
     /// Returns the types that must not start early. Returns `None` if no recall is useful now.
     fn failing_types(&self, now: Monotonic) -> Option<Vec<String>> {
         let works =
-            |state: &TypeState| self.health(state).failures == 0 && self.gate(now, state) == Gate::All;
+            |state: &TypeState| self.health(state).failures == 0 && self.gate(now, state, true) == Gate::All;
         let has_due_retries = self.types.values().any(|state| works(state) && state.lanes[1].is_waiting);
         let has_pushes = self.types.values().any(|state| state.health.is_some());
         if has_due_retries || self.pause.count > 0 || !has_pushes && !works(&TypeState::default()) {

@@ -5,6 +5,7 @@
 //! | was not sent | no | the destination |
 //! | got a handler's 429, or a `Retry-After` that concerns all calls | no | its type |
 //! | found the event busy, or its handler asks for a later retry | only the latter, under a user's limit | its event |
+//! | failed in a handler that has its own limit | yes, but only the handler gives up | its event, as the handler asks |
 //! | failed in any other way | yes | its event |
 //!
 //! A status does not show whether the event or the receiver is at fault. So attempts alone make no dead letter: enough of
@@ -23,7 +24,7 @@ use crate::relay::failures::circuit::capped_retry_after;
 use crate::relay::failures::recall::Waits;
 use crate::relay::path::judge::DeadLetterWhen;
 use crate::relay::{CallTrouble, Relay, Report};
-use crate::retry::{UnroutablePolicy, exhausted_reason};
+use crate::retry::{RetryPolicy, UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
 use crate::safeguard::Safeguard;
 use crate::settle::{Settlement, Transition};
@@ -35,6 +36,8 @@ use super::state::{Call, Counted, FAILURES_TO_OPEN, HttpPolicy, PAUSE_MAX, Pause
 const UNMARKED_WAIT_MAX: Duration = Duration::from_mins(1);
 /// The longest pause of a type of pushes. A gateway may ask for hours.
 const TYPE_PAUSE_MAX: Duration = Duration::from_mins(1);
+/// The longest backoff that a handler can choose. It equals the longest delay of the client packages' events.
+const OWN_BACKOFF_MAX: Duration = Duration::from_hours(365 * 24);
 /// How long a timeout makes the newest events of its type go first.
 const HANG_MEMORY: Duration = Duration::from_mins(1);
 /// How long a successful probe does. Older events may open the circuit again at once.
@@ -53,6 +56,8 @@ struct FailedAttempt {
     delay_min: Duration,
     /// Whether [`COUNTED_MIN`] counted failures make a dead letter, whatever attempts are left.
     skips_retries: bool,
+    /// Whether the receiver has certainly done nothing, and has not asked for fewer calls.
+    is_refusal: bool,
 }
 
 /// Returns true if a rejection dead-letters its event without further evidence: 402 at once, and 400, 409, 413 and
@@ -65,6 +70,12 @@ fn is_final(ending: &Ending, attempt: u32) -> bool {
 
 fn is_final_on_retry(ending: &Ending) -> bool {
     is_final(ending, u32::MAX)
+}
+
+/// Returns how many failures must count against an event of this `age` for a dead letter.
+fn counted_needed(policy: &RetryPolicy, age: Duration) -> u32 {
+    let is_too_old = policy.max_age.is_some_and(|age_max| age >= age_max);
+    if is_too_old { COUNTED_MIN } else { policy.attempts_max.clamp(COUNTED_MIN, COUNTED_MAX) }
 }
 
 impl HttpPolicy {
@@ -171,6 +182,7 @@ impl<D: RandomSource> Relay<D> {
                     why: reason,
                     status: ending.answer.status,
                     skips_retries: true,
+                    is_refusal: true,
                     ..FailedAttempt::default()
                 };
                 self.judge_attempt(now, publish, &call, attempt).declined(ending)
@@ -186,7 +198,13 @@ impl<D: RandomSource> Relay<D> {
                     now,
                     publish,
                     &call,
-                    FailedAttempt { why, status: Some(code), skips_retries, ..FailedAttempt::default() },
+                    FailedAttempt {
+                        why,
+                        status: Some(code),
+                        skips_retries,
+                        is_refusal: true,
+                        ..FailedAttempt::default()
+                    },
                 )
             }
         };
@@ -284,6 +302,14 @@ impl<D: RandomSource> Relay<D> {
                 return publish.pending.settle(to);
             }
             FailureKind::RetryLater | FailureKind::NotRun => return publish.pending.release(delay, why),
+            FailureKind::OwnBackoff => {
+                self.http(name).health_mut(&call.lane).record_failure(&call.lane);
+                let delay = retry_after.unwrap_or_default().min(OWN_BACKOFF_MAX);
+                return publish.pending.settle(Transition::Retry { delay, why });
+            }
+            FailureKind::GivenUp => {
+                return publish.pending.settle(Transition::Dead { reason: why }).unblocking();
+            }
         }
         // A provider's plain 429 may concern only this event, such as its recipient.
         let is_push = self.routes.is_push(event, name);
@@ -292,7 +318,14 @@ impl<D: RandomSource> Relay<D> {
             || !is_push && self.http(name).record_pause_request(now, call, &publish.pending)
             || Safeguard::AnswerPauses.is_disabled_by_test();
         if is_own {
-            let attempt = FailedAttempt { why, status: Some(status), delay_min: delay, skips_retries: false };
+            let is_refusal = kind == FailureKind::Refused && status != 429;
+            let attempt = FailedAttempt {
+                why,
+                status: Some(status),
+                delay_min: delay,
+                skips_retries: false,
+                is_refusal,
+            };
             return self.judge_attempt(now, publish, call, attempt);
         }
 
@@ -342,7 +375,12 @@ impl<D: RandomSource> Relay<D> {
         };
         let why = FailureReason::Unknown(&cause).to_string();
         if *unknown == UnknownReason::Abandoned {
-            return publish.pending.release(Duration::ZERO, why);
+            // A handler has run, and its package must not take the next push for the first one.
+            return if self.routes.is_push(&publish.pending.event, &publish.route.destination) {
+                publish.pending.settle(Transition::Retry { delay: Duration::ZERO, why })
+            } else {
+                publish.pending.release(Duration::ZERO, why)
+            };
         }
 
         if *unknown == UnknownReason::ConfirmTimedOut {
@@ -359,7 +397,7 @@ impl<D: RandomSource> Relay<D> {
         call: &Call,
         failed: FailedAttempt,
     ) -> Settlement {
-        let FailedAttempt { mut why, status, delay_min, skips_retries } = failed;
+        let FailedAttempt { mut why, status, delay_min, skips_retries, is_refusal } = failed;
         let name = &publish.route.destination;
         let Pending { ref event, attempt, age, .. } = publish.pending;
         let policy = self.retry_policy(event, name);
@@ -372,6 +410,8 @@ impl<D: RandomSource> Relay<D> {
         let http = destination.policy.http_mut();
         http.pause.count = 0;
         let (counted, counts) = http.count_failure(now, call, &publish.pending);
+        http.health_mut(&call.lane).is_refusing =
+            is_refusal && !Safeguard::RefusalsPass.is_disabled_by_test();
         let state = http.type_of(&call.lane);
         let is_provider = state.health.is_none();
         if is_provider {
@@ -388,12 +428,7 @@ impl<D: RandomSource> Relay<D> {
             self.report_for_type(now, name, call, trouble, status, &why);
         }
 
-        let is_too_old = policy.max_age.is_some_and(|age_max| age >= age_max);
-        let needed = if skips_retries || is_too_old {
-            COUNTED_MIN
-        } else {
-            policy.attempts_max.clamp(COUNTED_MIN, COUNTED_MAX)
-        };
+        let needed = if skips_retries { COUNTED_MIN } else { counted_needed(&policy, age) };
         let is_proven = counts && (counted >= needed || Safeguard::RepeatedFailures.is_disabled_by_test());
         if is_proven && skips_retries {
             return publish.pending.settle(Transition::Dead { reason: why });
@@ -417,6 +452,15 @@ impl<D: RandomSource> Relay<D> {
             why.push_str(&self.waiting_mark(name));
         }
         publish.pending.settle(Transition::Retry { delay, why })
+    }
+
+    /// Returns whether a failure of the call that now starts would make a dead letter, unless its type breaks meanwhile.
+    pub(crate) fn is_last_attempt(&mut self, name: &DestinationName, pending: &Pending) -> bool {
+        let Pending { ref event, attempt, age, .. } = *pending;
+        let policy = self.retry_policy(event, name);
+        let counted = self.http(name).counted.get(&event.id).map_or(0, |counted| counted.failures);
+        (counted + 1 >= counted_needed(&policy, age) || self.routes.has_attempt_limit(event, name))
+            && policy.exhausted(attempt, age)
     }
 
     /// Returns the end of the reason of a row that may start early (`early.rs`).

@@ -10,7 +10,7 @@ use crate::route::{DestinationName, Route};
 use crate::safeguard::Safeguard;
 use crate::time::{Monotonic, RandomSource};
 
-use super::state::{Call, Gate, HttpPolicy, LaneId, SLOW_RETRY_INTERVAL, TypeState};
+use super::state::{Call, Gate, HttpPolicy, LaneId, SLOW_RETRY_INTERVAL, TypeKind, TypeState};
 
 /// A row goes back to its table if it has waited for this many times the span for which the relay claims.
 const QUEUE_SPANS_MAX: u32 = 5;
@@ -49,9 +49,9 @@ impl HttpPolicy {
         let lanes = self.types.iter().flat_map(|(name, state)| {
             [false, true].map(|is_retry| (name, state, is_retry, &state.lanes[usize::from(is_retry)]))
         });
-        let mut ready = lanes.filter(|(_, state, _, lane)| {
+        let mut ready = lanes.filter(|(_, state, is_retry, lane)| {
             lane.queued > 0
-                && self.gate(now, state) != Gate::Nothing
+                && self.gate(now, state, *is_retry) != Gate::Nothing
                 && self.slots_for(now, state, state.running(), taken) > 0
         });
         let (event_type, _, is_retry, _) = if Safeguard::FewestFirst.is_disabled_by_test() {
@@ -82,7 +82,22 @@ impl HttpPolicy {
 impl<D: RandomSource> Relay<D> {
     pub(super) fn lane_of(&mut self, name: &DestinationName, claim: &Claim) -> LaneId {
         let is_push = self.routes.is_push(claim.event(), name);
-        self.http(name).lane_id(&claim.event.event_type, claim.attempt > 1, is_push)
+        self.lane_of_type(name, &claim.event.event_type, claim.attempt > 1, is_push)
+    }
+
+    pub(super) fn lane_of_type(
+        &mut self,
+        name: &DestinationName,
+        event_type: &str,
+        is_retry: bool,
+        is_push: bool,
+    ) -> LaneId {
+        let kind = match (is_push, self.routes.selection(name).takes(event_type)) {
+            (false, _) => TypeKind::Call,
+            (true, true) => TypeKind::Push,
+            (true, false) => TypeKind::Left,
+        };
+        self.http(name).lane_id(event_type, is_retry, kind)
     }
 
     pub(crate) fn queue_call(&mut self, now: Monotonic, claim: Claim, route: Route) {
@@ -154,7 +169,7 @@ impl<D: RandomSource> Relay<D> {
         // Only a suspected poison message gets here without a check of its type and the slots.
         let DestinationState { policy, circuit, .. } = self.destination(name);
         let http = policy.http_mut();
-        let gate = http.gate(now, &http.types[&lane.event_type]);
+        let gate = http.gate(now, &http.types[&lane.event_type], lane.is_retry);
         if gate == Gate::Nothing || circuit.is_unavailable() || http.calls.len() >= http.limits.window {
             self.release_unstarted(now, name, &lane, claim, SLOW_RETRY_INTERVAL);
             return None;

@@ -36,6 +36,15 @@ pub(crate) struct LaneId {
     pub(super) is_retry: bool,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TypeKind {
+    /// Calls to a provider, or events that are not known to be pushes.
+    Call,
+    Push,
+    /// Pushes that this process leaves to other processes.
+    Left,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct LaneState {
     pub(super) queued: usize,
@@ -55,6 +64,8 @@ pub(super) struct TypeState {
     pub(super) lanes: [LaneState; 2],
     /// `None` for the events of a provider, which share [`HttpPolicy::provider`].
     pub(super) health: Option<Health>,
+    /// Whether this process leaves the type to other processes. Its lanes then wait for good.
+    pub(super) is_left: bool,
     /// The usual duration of a call.
     pub(super) average: Option<Duration>,
     /// The calls that have ended since the type was last paused or overloaded.
@@ -75,6 +86,8 @@ pub(super) struct Health {
     /// The failures since the last success, and those of them that were first calls.
     pub(super) failures: u32,
     pub(super) first_failures: u32,
+    /// Whether the last failure was a refusal other than 429. A further first call then risks nothing.
+    pub(super) is_refusing: bool,
     pub(super) pause: Pause,
     pub(super) next_slow_retry: Monotonic,
     /// The first calls that have succeeded in a row, and when the last of them ended.
@@ -84,6 +97,7 @@ pub(super) struct Health {
 
 impl Health {
     pub(super) const fn record_failure(&mut self, lane: &LaneId) {
+        self.is_refusing = false;
         self.failures = self.failures.saturating_add(1);
         if !lane.is_retry {
             self.first_failures = self.first_failures.saturating_add(1);
@@ -102,6 +116,8 @@ impl Health {
 #[derive(Debug, Default)]
 pub(super) struct Pause {
     pub(super) until: Monotonic,
+    /// The part of it that the receiver has asked for.
+    pub(super) asked_until: Monotonic,
     /// The pauses in a row.
     pub(super) count: u32,
     /// The `last_error` for the untried rows that go back to their table.
@@ -115,7 +131,8 @@ impl Pause {
             self.until = now.plus(ProbeTimer::jittered_backoff(self.count, PAUSE_MAX, draw));
             self.count = self.count.saturating_add(1);
         }
-        self.until = self.until.max(now.plus(asked));
+        self.asked_until = self.asked_until.max(now.plus(asked));
+        self.until = self.until.max(self.asked_until);
     }
 }
 
@@ -187,8 +204,8 @@ impl HttpPolicy {
         }
     }
 
-    /// Returns the id of a lane, and creates the state of its type. `is_push` is false if that is not known.
-    pub(super) fn lane_id(&mut self, event_type: &str, is_retry: bool, is_push: bool) -> LaneId {
+    /// Returns the id of a lane, and creates the state of its type.
+    pub(super) fn lane_id(&mut self, event_type: &str, is_retry: bool, kind: TypeKind) -> LaneId {
         let event_type = if let Some((known, _)) = self.types.get_key_value(event_type) {
             Arc::clone(known)
         } else {
@@ -197,10 +214,12 @@ impl HttpPolicy {
         };
 
         let state = self.types.entry(Arc::clone(&event_type)).or_default();
-        if is_push && !Safeguard::HealthPerType.is_disabled_by_test() {
+        state.is_left = kind == TypeKind::Left;
+        if kind != TypeKind::Call && !Safeguard::HealthPerType.is_disabled_by_test() {
             state.health.get_or_insert_default();
         }
-        self.has_several_types |= is_push && self.types.len() > 1;
+        self.has_several_types = self.has_several_types
+            || kind == TypeKind::Push && self.types.values().filter(|state| !state.is_left).nth(1).is_some();
         LaneId { event_type, is_retry }
     }
 
@@ -232,10 +251,13 @@ impl HttpPolicy {
         own.unwrap_or(&mut self.provider)
     }
 
-    pub(super) fn gate(&self, now: Monotonic, state: &TypeState) -> Gate {
-        if now < self.pause.until.max(self.health(state).pause.until) {
+    pub(super) fn gate(&self, now: Monotonic, state: &TypeState, is_retry: bool) -> Gate {
+        let Health { pause, is_refusing, .. } = self.health(state);
+        let passes_circuit = *is_refusing && !is_retry && state.health.is_none();
+        let paused_until = if passes_circuit { pause.asked_until } else { pause.until };
+        if state.is_left || now < self.pause.until.max(paused_until) {
             Gate::Nothing
-        } else if state.health.is_some() || !self.is_provider_down() {
+        } else if state.health.is_some() || !self.is_provider_down() || passes_circuit {
             Gate::All
         } else if self.calls.values().any(|call| self.types[&call.lane.event_type].health.is_none()) {
             Gate::Nothing

@@ -171,7 +171,7 @@ impl Chains {
             | (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Skip })
             | (_, Order::Competing) => return Vec::new(),
             (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Block })
-                if Safeguard::ChainStopsAtDead.is_disabled_by_test() =>
+                if settlement.unblocks() || Safeguard::ChainStopsAtDead.is_disabled_by_test() =>
             {
                 return Vec::new();
             }

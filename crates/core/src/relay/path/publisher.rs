@@ -39,10 +39,17 @@ impl<D: RandomSource> Relay<D> {
         route: Route,
         mode: PublishMode,
     ) -> Option<PublishId> {
-        let is_broker = self.destinations[&route.destination].policy.is_broker();
+        let name = &route.destination;
+        let is_broker = self.destinations[name].policy.is_broker();
         let start = if is_broker { Claim::start } else { Claim::start_renewed };
-        match start(claim, now, self.publish_limits(&route.destination), route.clone()) {
-            Ok((publish, pending)) => Some(self.begin_publish(now, publish, pending, route, mode)),
+        let mut limits = self.publish_limits(name);
+        limits.deadline = self.routes.timeout(name, &claim.event.event_type).unwrap_or(limits.deadline);
+
+        match start(claim, now, limits, route.clone()) {
+            Ok((mut publish, pending)) => {
+                publish.attempt.is_last = !is_broker && self.is_last_attempt(name, &pending);
+                Some(self.begin_publish(now, publish, pending, route, mode))
+            }
             Err(settlement) => {
                 self.push_settlement(now, settlement);
                 None

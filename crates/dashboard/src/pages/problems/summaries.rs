@@ -55,6 +55,11 @@ pub fn summary_of(code: &str) -> Option<(HelpPage, &'static str, &'static str)> 
             "Events are waiting, because the config has no route for them.",
             "配置中没有匹配的路由，事件无法发布。",
         ),
+        "type-untaken" => (
+            Events,
+            "Events are waiting, because no running worker takes their type.",
+            "没有运行中的 worker 处理这种事件类型，事件在等待。",
+        ),
         "destination-unavailable" => (
             Events,
             "The destination accepts no messages, and the relay keeps trying.",

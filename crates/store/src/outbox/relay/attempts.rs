@@ -150,7 +150,7 @@ impl AttemptLogger {
             Change::Sent => ("confirmed", None),
             Change::Retry { why, .. } => ("retry", Some(why)),
             Change::Release { why, .. } => ("released", Some(why)),
-            Change::Dead { reason } => ("dead", Some(reason)),
+            Change::Dead { reason, .. } => ("dead", Some(reason)),
         };
         let insert = self.copy_query(&statements.settle, ids.iter().copied()).set("outcome", outcome);
         let insert = insert.set("detail", Bind::lossy(detail.map(|detail| cut(detail, DETAIL_BYTES_MAX))));

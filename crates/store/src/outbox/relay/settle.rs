@@ -262,7 +262,8 @@ fn build_update(prepared: &Prepared, token: &str, change: &Change, ids: &[&str])
         Change::Release { delay_micros, why, .. } => {
             failed(&prepared.settle_release, why).set("delay", delay_micros)
         }
-        Change::Dead { reason } => failed(&prepared.settle_dead, reason),
+        Change::Dead { reason, unblocks: false } => failed(&prepared.settle_dead, reason),
+        Change::Dead { reason, unblocks: true } => failed(&prepared.settle_dead_unblocking, reason),
     };
     update.list("ids", prepared.ids.bind_all(ids.iter().copied())).set("token", token)
 }
@@ -365,7 +366,8 @@ async fn select_rows(
 fn is_in_target_state(row: &LockedRow, order: &Order, prepared: &Prepared) -> bool {
     let outcome = !prepared.shape.has("last_outcome")
         || row.outcome.as_deref() == Some(order.destined.outcome.as_bytes());
-    row.token.is_none() && row.status == order.destined.status && outcome
+    let has_no_lease = row.token.is_none() || matches!(order.change, Change::Dead { unblocks: true, .. });
+    has_no_lease && row.status == order.destined.status && outcome
 }
 
 /// Returns whether an earlier try would have deleted the row.

@@ -34,6 +34,8 @@ pub enum Change {
     Dead {
         /// The text for `last_error`.
         reason: String,
+        /// Whether the later events of its aggregate may pass it.
+        unblocks: bool,
     },
 }
 
@@ -178,6 +180,8 @@ fn change(settlement: &Settlement) -> Change {
         Transition::Release { delay, why } => {
             Change::Release { trial: settlement.trial(), delay_micros: micros(*delay), why: why.clone() }
         }
-        Transition::Dead { reason } => Change::Dead { reason: reason.clone() },
+        Transition::Dead { reason } => {
+            Change::Dead { reason: reason.clone(), unblocks: settlement.unblocks() }
+        }
     }
 }

@@ -25,7 +25,8 @@
 -- ? delay:     AND COALESCE({row}."attempts", 0) = 0
 -- ? delay:     AND @micros_between({row}."created_at", {row}."available_at") > 10000000, FALSE)
 
--- A DEAD row with this lease token is older than its outbox's ordered mode, and blocks nothing (first_start.rs).
+-- A DEAD row with this lease token blocks nothing. It is older than its outbox's ordered mode (first_start.rs), or its handler
+-- has recorded the failure.
 
 -- @define unordered_token
 '00000000000000000000000000000001'

@@ -1,0 +1,45 @@
+//! Interprets the answer of a client package, which names its result in the header `Consign-Result`.
+//! `docs/reference/clients.md` lists the values. A hand-written endpoint may send them too.
+
+use std::time::Duration;
+
+use consign_core::effect::{Answer, Reply};
+use consign_core::failure::reason::RETRY_LATER_REMARK;
+use consign_core::outcome::{Answerer, FailedAnswer, FailureKind, Outcome, package_detail};
+
+pub(super) const RESULT_HEADER: &str = "consign-result";
+
+/// The parts of a response that has the header.
+pub(super) struct PackageAnswer<'r> {
+    pub(super) result: &'r str,
+    pub(super) status: u16,
+    pub(super) retry_after: Option<Duration>,
+    /// The part of the body that a reason may quote.
+    pub(super) body: &'r [u8],
+}
+
+impl PackageAnswer<'_> {
+    /// Returns `None` for an unknown value, and for one that does not fit the status, which a proxy may have replaced.
+    pub(super) fn interpret(&self, rejection: impl FnOnce() -> Answer) -> Option<Reply> {
+        let Self { result, status, retry_after, body } = *self;
+        let failed = |kind, remark, retry_after| {
+            let detail = package_detail(status, remark, body);
+            Outcome::Failed(FailedAnswer::new(Answerer::Handler, kind, status, &detail, retry_after))
+        };
+
+        Some(match (status, result) {
+            (500, "error") => Reply::Open(failed(FailureKind::InDoubt, "", None)),
+            (500, "retry") => Reply::Open(failed(FailureKind::OwnBackoff, "", retry_after)),
+            (500, "later") => Reply::Open(failed(FailureKind::RetryLater, RETRY_LATER_REMARK, retry_after)),
+            (500, "busy") => Reply::Open(failed(FailureKind::NotRun, RETRY_LATER_REMARK, retry_after)),
+            // No handler can run, so this pauses the type like a 503 with `Retry-After`.
+            (500, "unavailable") => {
+                Reply::Open(failed(FailureKind::InDoubt, "", Some(retry_after.unwrap_or_default())))
+            }
+            (422, "rejected") => Reply::Rejected(rejection()),
+            // A late answer need not be stored, because the package repeats this one without a run.
+            (422, "given-up") => Reply::Undone(failed(FailureKind::GivenUp, "", None)),
+            _ => return None,
+        })
+    }
+}

@@ -1,0 +1,241 @@
+//! Derives the config of a client package's worker from its few options, for `consign worker-config`.
+//!
+//! The result follows the config of `consign init --push-to`. It has no secret: the database's URL is in a variable, and the
+//! signing key in a file.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::ops::RangeInclusive;
+
+use consign_core::relay::RelaySettings;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+const CONCURRENCY: u64 = 8;
+const OWN_CONNECTIONS: u64 = 4;
+/// Leaves room for the margins below, within the day that a config allows.
+const TIMEOUTS: RangeInclusive<f64> = 1.0..=86_000.0;
+/// The lease is renewed while a handler runs, so this is only how long a killed worker's events wait.
+const LEASE_SECONDS: u64 = 20;
+const DRAIN_MARGIN_SECONDS: u64 = 5;
+/// A package stops a task at its timeout. The relay waits this much longer, so that it gets the task's own backoff.
+const TASK_MARGIN_SECONDS: u64 = 2;
+
+/// What a package passes. A number is a [`Value`], so that a wrong one gets an error that names its option.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct WorkerOptions {
+    name: String,
+    endpoint: String,
+    schema: Option<String>,
+    time_zone: Option<String>,
+    ordered: Option<bool>,
+    concurrency: Value,
+    timeout_seconds: Value,
+    retention_days: Value,
+    own_connections: Value,
+    only_types: Option<Vec<String>>,
+    except_types: Vec<String>,
+    /// The tasks, and the handlers that have their own timeout.
+    types: BTreeMap<String, TypeOptions>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct TypeOptions {
+    timeout_seconds: Value,
+    is_task: bool,
+}
+
+/// The config, with the values that the package needs for its own server.
+#[derive(Debug, Serialize)]
+pub struct WorkerConfig {
+    config: String,
+    concurrency: u64,
+    timeout_seconds: f64,
+}
+
+/// An invalid option. The package prints the error after its own name of the option.
+#[derive(Debug, Serialize)]
+pub struct InvalidOption {
+    option: &'static str,
+    error: String,
+}
+
+impl WorkerOptions {
+    /// Checks the options, and writes the config.
+    pub fn derive(&self) -> Result<WorkerConfig, InvalidOption> {
+        let concurrency = integer("concurrency", &self.concurrency, 1..=1000)?.unwrap_or(CONCURRENCY);
+        let connections = integer("own_connections", &self.own_connections, 2..=1000)?;
+        // consign keeps sent events at least for its replay horizon.
+        let retention_days = integer("retention_days", &self.retention_days, 7..=36_500)?;
+        self.check_selection()?;
+
+        let default_timeout = RelaySettings::default().publish.deadline.as_secs_f64();
+        let timeout_seconds = timeout("", &self.timeout_seconds)?.unwrap_or(default_timeout);
+        let deadline = whole_seconds(timeout_seconds);
+        let type_deadlines = self.type_deadlines(timeout_seconds)?;
+        let longest = type_deadlines.values().copied().fold(deadline, u64::max);
+
+        // Without a mode, consign chooses ordered mode, and refuses a table that lacks its index.
+        let mode = self.ordered.map(|ordered| if ordered { "ordered" } else { "competing" });
+        let list = |types: &[String]| (!types.is_empty()).then(|| types.to_vec().into());
+        let mut config = TomlText::default();
+        config
+            .section("[store]")
+            .key("url", "${DATABASE_URL}")
+            .optional("schema", self.schema.as_deref().map(Into::into))
+            .optional("time_zone", self.time_zone.as_deref().map(Into::into))
+            .number("server_connections", connections.unwrap_or(OWN_CONNECTIONS));
+        config
+            .section("[[outbox]]")
+            .key("table", "outbox_event")
+            .optional("retention_days", retention_days.map(toml_number));
+        config
+            .section("[relay]")
+            .optional("mode", mode.map(Into::into))
+            .optional("sweep_delay_seconds", (self.ordered == Some(false)).then(|| toml_number(0)))
+            .number("publish_deadline_seconds", deadline)
+            .number("lease_seconds", LEASE_SECONDS)
+            .number("drain_seconds", longest + DRAIN_MARGIN_SECONDS);
+        let type_deadlines: toml::Table =
+            type_deadlines.into_iter().map(|(name, seconds)| (name, toml_number(seconds))).collect();
+        config
+            .section("[[consumer]]")
+            .key("name", &self.name)
+            .key("push_to", &self.endpoint)
+            .number("concurrency", concurrency)
+            .optional("signing_files", list(&["webhook.key".into()]))
+            .optional("only_types", self.only_types.as_deref().and_then(list))
+            .optional("except_types", list(&self.except_types))
+            .optional("timeout_seconds", (!type_deadlines.is_empty()).then(|| type_deadlines.into()));
+        Ok(WorkerConfig { config: config.0, concurrency, timeout_seconds })
+    }
+
+    fn check_selection(&self) -> Result<(), InvalidOption> {
+        let error = match &self.only_types {
+            Some(only) if only.is_empty() => "must name at least one event type",
+            Some(_) if !self.except_types.is_empty() => {
+                "cannot be combined with a list of types to leave out"
+            }
+            Some(_) | None => return Ok(()),
+        };
+        Err(InvalidOption { option: "only_types", error: error.into() })
+    }
+
+    /// Returns the relay's timeout for each listed type that the worker takes.
+    fn type_deadlines(&self, worker_timeout: f64) -> Result<BTreeMap<String, u64>, InvalidOption> {
+        let mut deadlines = BTreeMap::new();
+        for (name, options) in &self.types {
+            let own = timeout(&format!("of {name:?} "), &options.timeout_seconds)?;
+            let margin = if options.is_task { TASK_MARGIN_SECONDS } else { 0 };
+            if self.only_types.as_ref().is_none_or(|only| only.contains(name))
+                && !self.except_types.contains(name)
+            {
+                deadlines.insert(name.clone(), whole_seconds(own.unwrap_or(worker_timeout)) + margin);
+            }
+        }
+        Ok(deadlines)
+    }
+}
+
+fn integer(
+    option: &'static str,
+    value: &Value,
+    range: RangeInclusive<u64>,
+) -> Result<Option<u64>, InvalidOption> {
+    let number = value.as_u64().filter(|number| range.contains(number));
+    if number.is_some() || value.is_null() {
+        return Ok(number);
+    }
+    let error = format!("is {value}, but must be an integer from {} to {}", range.start(), range.end());
+    Err(InvalidOption { option, error })
+}
+
+/// `owner` begins the error.
+fn timeout(owner: &str, value: &Value) -> Result<Option<f64>, InvalidOption> {
+    let seconds = value.as_f64().filter(|seconds| TIMEOUTS.contains(seconds));
+    if seconds.is_some() || value.is_null() {
+        return Ok(seconds);
+    }
+    let error = format!("{owner}must be from {} to {} seconds", TIMEOUTS.start(), TIMEOUTS.end());
+    Err(InvalidOption { option: "timeout_seconds", error })
+}
+
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the number is within TIMEOUTS")]
+fn whole_seconds(seconds: f64) -> u64 {
+    seconds.ceil() as u64
+}
+
+fn toml_number(number: u64) -> toml::Value {
+    toml::Value::Integer(number.cast_signed())
+}
+
+/// A config whose keys keep the order in which they are written.
+#[derive(Default)]
+struct TomlText(String);
+
+impl TomlText {
+    fn section(&mut self, header: &str) -> &mut Self {
+        let gap = if self.0.is_empty() { "" } else { "\n" };
+        writeln!(self.0, "{gap}{header}").expect("writing to a string cannot fail");
+        self
+    }
+
+    fn optional(&mut self, key: &str, value: Option<toml::Value>) -> &mut Self {
+        if let Some(value) = value {
+            writeln!(self.0, "{key} = {value}").expect("writing to a string cannot fail");
+        }
+        self
+    }
+
+    fn key(&mut self, key: &str, text: &str) -> &mut Self {
+        self.optional(key, Some(text.into()))
+    }
+
+    fn number(&mut self, key: &str, number: u64) -> &mut Self {
+        self.optional(key, Some(toml_number(number)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn derive(options: Value) -> Result<WorkerConfig, InvalidOption> {
+        serde_json::from_value::<WorkerOptions>(options).unwrap().derive()
+    }
+
+    #[test]
+    fn the_drain_covers_the_longest_timeout_of_the_types_that_the_worker_takes() {
+        let types = json!({
+            "Export": {"timeout_seconds": 600, "is_task": true},
+            "a \"b\"": {"timeout_seconds": 30.5},
+            "Mail": {"is_task": true},
+        });
+
+        let config = derive(json!({"types": types, "except_types": ["Export"]})).unwrap().config;
+
+        let config: toml::Table = config.parse().unwrap();
+        assert_eq!(config["relay"]["drain_seconds"].as_integer(), Some(36));
+        let timeouts = config["consumer"][0]["timeout_seconds"].as_table().unwrap();
+        let timeouts: Vec<_> = timeouts.iter().map(|(name, it)| (name.as_str(), it.as_integer())).collect();
+        assert_eq!(timeouts, [("Mail", Some(17)), ("a \"b\"", Some(31))]);
+    }
+
+    #[test]
+    fn an_error_names_its_option() {
+        for (options, option) in [
+            (json!({"concurrency": 1.5}), "concurrency"),
+            (json!({"own_connections": "4"}), "own_connections"),
+            (json!({"retention_days": 6}), "retention_days"),
+            (json!({"types": {"Mail": {"timeout_seconds": 0.5}}}), "timeout_seconds"),
+            (json!({"only_types": []}), "only_types"),
+            (json!({"only_types": ["a"], "except_types": ["b"]}), "only_types"),
+        ] {
+            assert_eq!(derive(options).unwrap_err().option, option);
+        }
+    }
+}
