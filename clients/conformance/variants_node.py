@@ -41,8 +41,11 @@ FULL_PROGRAM = Project(
 
 
 def prisma_timeouts(url: URL) -> str:
-    """Prisma's MySQL driver waits only a second for a connection, too short on a busy machine."""
-    return "?connectTimeout=60000&acquireTimeout=90000" if url.get_backend_name() == "mysql" else ""
+    """Prisma's MySQL driver waits only a second for a connection, too short on a busy machine.
+
+    In an outage, a push waits for the second timeout twice, which must fit into a test's deadline.
+    """
+    return "?connectTimeout=25000&acquireTimeout=30000" if url.get_backend_name() == "mysql" else ""
 
 
 def launch(variant: Variant, url: URL) -> tuple[Command, str]:

@@ -11,7 +11,7 @@ const pool = new Pool({ connectionString: process.env.DATABASE_URL });
 const store = pgStore(pool, { schema: process.env.SCHEMA, logger: { warn() {} } });
 const type = randomUUID();
 const inbox = new Inbox("jest", store)
-  .on("Sold", {}, (_, payload) => store.transaction((tx) => store.emit(tx, { type, payload })))
+  .on("Sold", {}, (tx, payload) => store.transaction((nested) => store.emit(nested, { type, payload }), { tx }))
   .on("Refunded", {}, () => Promise.reject(new RejectError("no account")));
 
 afterAll(() => pool.end());
