@@ -224,7 +224,7 @@ def test_first_and_last_failure_are_errors_and_operators_see_their_place(site: S
     for command, code in ((["trace"], 3), (["dead", "show"], 0)):
         shown = " ".join(site.run(*command, task.id, code=code).output.split())
         assert LOCATED.search(shown) and PRIVATE not in shown
-    assert (site.failures(), count_run_rows(site)) == ([], 0)
+    assert site.failures() == []
 
 
 def test_option_stores_the_errors_message(site: Site) -> None:
@@ -337,6 +337,18 @@ def test_lease_outlasts_the_timeout_and_its_loss_stops_the_task(site: Site) -> N
     assert (overdue.calls(), site.effects()) == ([1], [overdue.id])
     site.until("the failure of the stopped task", lambda: robbed.read("last_error") is not None)
     assert len(site.markers()) == 1
+
+
+@pytest.mark.everywhere
+@pytest.mark.only_worker(library="asyncio plain", database="postgres")
+def test_task_that_blocks_the_event_loop_is_not_stopped(site: Site) -> None:
+    """The renewal is late, but it has not failed."""
+    job = Job(site, block=11)
+
+    start(site)
+
+    job.until("SENT")
+    assert job.calls() == [1]
 
 
 def test_task_without_a_last_transaction_is_done_once(site: Site) -> None:

@@ -64,6 +64,9 @@ def begin(payload: Payload, job: Job[Any] | None = None) -> None:
 
 async def begin_async(payload: Payload, job: Any = None) -> None:
     await asyncio.to_thread(announce, payload, job)
+    if "block" in payload:
+        time.sleep(payload["block"])
+        await asyncio.sleep(0.1)
     if job and "stopped" in payload:
         with suppress(asyncio.CancelledError):
             await asyncio.Event().wait()

@@ -3,8 +3,12 @@ import { LEASE_MS, type Run, type Runs } from "./runs.js";
 
 const RENEWAL_MS = LEASE_MS / 3;
 const RETRY_MS = 1000;
-/** This leaves a task five seconds to stop before its lease ends. */
-const DOUBT_MS = LEASE_MS - 5000;
+const TICK_MS = 1000;
+/**
+ * This leaves a task five seconds to stop before its lease ends. The lease counts ticks and not time, because
+ * code that blocks the event loop delays the renewal, which has not failed then.
+ */
+const DOUBT_TICKS = (LEASE_MS - 5000) / TICK_MS;
 
 /**
  * Its timers inherit the caller's async context, in which the `around` hook has selected a tenant. They do not keep
@@ -12,7 +16,9 @@ const DOUBT_MS = LEASE_MS - 5000;
  */
 export class Lease<Tx> {
   #renewal: NodeJS.Timeout | undefined;
-  #doubt: NodeJS.Timeout | undefined;
+  // This timer is separate, because a renewal can hang.
+  readonly #ticker = setInterval(() => this.#tick(), TICK_MS).unref();
+  #unrenewedTicks = 0;
   #hasEnded = false;
   #lastError: unknown;
 
@@ -29,18 +35,17 @@ export class Lease<Tx> {
   end(): void {
     this.#hasEnded = true;
     clearTimeout(this.#renewal);
-    clearTimeout(this.#doubt);
+    clearInterval(this.#ticker);
+  }
+
+  #tick(): void {
+    if (++this.#unrenewedTicks !== DOUBT_TICKS) return;
+    this.onDoubt(`the run could not renew its lease for ${(DOUBT_TICKS * TICK_MS) / 1000} seconds`, this.#lastError);
   }
 
   #extended(leasedAt: number): void {
-    const after = (delayMs: number) => Math.max(leasedAt + delayMs - performance.now(), 0);
-    const reason = `the run could not renew its lease for ${DOUBT_MS / 1000} seconds`;
     this.#lastError = undefined;
-
-    // This timer is separate, because a renewal can hang.
-    clearTimeout(this.#doubt);
-    this.#doubt = setTimeout(() => this.onDoubt(reason, this.#lastError), after(DOUBT_MS)).unref();
-    this.#renewAfter(after(RENEWAL_MS));
+    this.#renewAfter(Math.max(leasedAt + RENEWAL_MS - performance.now(), 0));
   }
 
   #renewAfter(delayMs: number): void {
@@ -48,10 +53,14 @@ export class Lease<Tx> {
   }
 
   async #renew(): Promise<void> {
+    const earlierTicks = this.#unrenewedTicks;
     const result = await this.runs.renew(this.run).catch((error: unknown) => void (this.#lastError = error));
     if (this.#hasEnded) return;
 
-    if (typeof result === "number") return this.#extended(result);
+    if (typeof result === "number") {
+      this.#unrenewedTicks -= earlierTicks;
+      return this.#extended(result);
+    }
     // The run's own `finish` may have deleted the row, and then ends the lease in a moment.
     if (result !== "taken") return this.#renewAfter(RETRY_MS);
     this.end();

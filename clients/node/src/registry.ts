@@ -113,10 +113,6 @@ export class Registry<Tx> {
     });
   }
 
-  ownTimeoutMs(type: string): number | undefined {
-    return this.#registrations.get(type)?.options.timeoutMs;
-  }
-
   /** Throws a `RejectError` for an invalid message. Without `push`, the message is from the application's loop. */
   prepare(message: Required<Message>, push?: Push): Delivery<Tx> {
     const type = message.type ?? "";

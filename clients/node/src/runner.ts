@@ -49,7 +49,7 @@ export class Runner<Tx> {
     const startsOver = pushAttempt(message) === 1;
     let start: Start;
     try {
-      start = await this.runs.begin(marker, { attempts: limit.attempts, hasCallback: !!limit.onGiveUp, startsOver });
+      start = await this.runs.begin(marker, { attempts: limit.attempts, startsOver });
     } catch (error) {
       // Any other answer would raise consign's attempt, and the next push would not look like a requeue.
       const reason = this.reasons.describe(error, "the database is failing");
@@ -160,16 +160,13 @@ export class Runner<Tx> {
   }
 }
 
-function chooseEnd<Tx>({ code, limit, timeoutMs }: Limited<Tx>, run: Run, error: unknown): End {
+function chooseEnd<Tx>({ code, limit }: Limited<Tx>, run: Run, error: unknown): End {
   // A task has already run when its `finish` meets a locked marker.
   const hasRun = code.kind === "task" && error instanceof MarkerLockedError;
   if (error instanceof RetryLaterError && !hasRun) return "returned";
   if (error instanceof ConflictError || error instanceof PartlyAppliedError) return "deleted";
-  if (!(error instanceof RejectError) && run.number < limit.attempts) return "failed";
-
-  // consign may no longer wait for an overdue run. Without the row, its next push would start anew.
-  const isOverdue = performance.now() - run.leasedAt >= (timeoutMs ?? LEASE_MS);
-  return limit.onGiveUp || isOverdue ? "ending" : "deleted";
+  // The row stays after the last run too. Without it, a push whose answer consign has missed would start anew.
+  return error instanceof RejectError || run.number >= limit.attempts ? "ending" : "failed";
 }
 
 function describeEarlierEnd({ runs, after }: Extract<Start, { kind: "used up" }>): string {

@@ -105,11 +105,8 @@ export class Runs<Tx> {
     this.#begin = store.beginUntimed(store.canIsolate ? "read committed" : undefined);
   }
 
-  /**
-   * Counts a run and takes the lease, if a run may begin. Without `hasCallback`, a used-up limit deletes the row.
-   * `startsOver` forgets earlier runs, as after `dead requeue`.
-   */
-  async begin(marker: Marker, limit: { attempts: number; hasCallback: boolean; startsOver: boolean }): Promise<Start> {
+  /** Counts a run and takes the lease, if a run may begin. `startsOver` forgets earlier runs, as after `dead requeue`. */
+  async begin(marker: Marker, limit: { attempts: number; startsOver: boolean }): Promise<Start> {
     const decide = async (tx: Tx): Promise<Start> => {
       const row = await this.#lockOrInsert(tx, marker);
       if (!row) return { kind: "busy" };
@@ -119,7 +116,7 @@ export class Runs<Tx> {
       const { runs, state } = limit.startsOver ? { runs: 0, state: "failed" } : row;
       if (state === "given up") return { kind: "given up" };
       if (state === "ending" || runs >= limit.attempts) {
-        await this.#write(tx, marker, runs, limit.hasCallback ? "ending" : "deleted");
+        await this.#write(tx, marker, runs, "ending");
         return { kind: "used up", runs, after: state === "ending" || state === "failed" ? state : "running" };
       }
 
@@ -138,7 +135,7 @@ export class Runs<Tx> {
 
   /**
    * Extends the lease, and returns a time like `leasedAt`. Returns `taken` if the row has another state, and
-   * `deleted` if the key is done or rejected.
+   * `deleted` if the key is done.
    */
   renew({ marker, state }: Run): Promise<number | "taken" | "deleted"> {
     return this.#begin(async (tx) => {

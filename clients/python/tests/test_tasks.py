@@ -229,20 +229,17 @@ def test_repeated_push_after_a_give_up_runs_nothing() -> None:
 
 
 @pytest.mark.parametrize(("error", "attempts"), [(KeyError(), 1), (Reject("no account"), 5)])
-def test_overdue_run_stays_the_last_although_consign_misses_its_answer(
-    error: Exception, attempts: int
-) -> None:
+def test_last_run_is_not_repeated_if_consign_misses_its_answer(error: Exception, attempts: int) -> None:
     calls: list[int] = []
 
     def task(_: object, job: Job[Session]) -> None:
         calls.append(job.attempt)
-        job.stop.wait()
         raise error
 
-    sale, inbox = Sale(), inbox_for(task, attempts=attempts, timeout=0.01)
+    sale, inbox = Sale(), inbox_for(task, attempts=attempts)
 
-    assert [push(inbox, sale, attempt)[:8] for attempt in (1, 2)] == ["rejected"] * 2
-    assert (calls, read_runs(sale, "state")) == ([1], [])
+    assert [push(inbox, sale, attempt)[:8] for attempt in (1, 2, 3)] == ["rejected"] * 3
+    assert calls == [1]
 
 
 @pytest.mark.parametrize("backoff", [None, fail, lambda _: "soon", lambda _: -1, lambda _: float("nan")])

@@ -15,6 +15,8 @@ const CONCURRENCY: u64 = 8;
 const OWN_CONNECTIONS: u64 = 4;
 /// Leaves room for the margins below, within the day that a config allows.
 const TIMEOUTS: RangeInclusive<f64> = 1.0..=86_000.0;
+/// A task that is stopped at its timeout repeats its call, and it holds no transaction. So its default is generous.
+const TASK_TIMEOUT_SECONDS: f64 = 300.0;
 /// The lease is renewed while a handler runs, so this is only how long a killed worker's events wait.
 const LEASE_SECONDS: u64 = 20;
 const DRAIN_MARGIN_SECONDS: u64 = 5;
@@ -53,6 +55,8 @@ pub struct WorkerConfig {
     config: String,
     concurrency: u64,
     timeout_seconds: f64,
+    /// Replaces `timeout_seconds` for these types.
+    type_timeout_seconds: BTreeMap<String, f64>,
 }
 
 /// An invalid option. The package prints the error after its own name of the option.
@@ -71,10 +75,12 @@ impl WorkerOptions {
         let retention_days = integer("retention_days", &self.retention_days, 7..=36_500)?;
         self.check_selection()?;
 
-        let default_timeout = RelaySettings::default().publish.deadline.as_secs_f64();
-        let timeout_seconds = timeout("", &self.timeout_seconds)?.unwrap_or(default_timeout);
+        let stated_timeout = timeout("", &self.timeout_seconds)?;
+        let timeout_seconds =
+            stated_timeout.unwrap_or(RelaySettings::default().publish.deadline.as_secs_f64());
         let deadline = whole_seconds(timeout_seconds);
-        let type_deadlines = self.type_deadlines(timeout_seconds)?;
+        let type_timeout_seconds = self.type_timeouts(stated_timeout)?;
+        let type_deadlines = self.type_deadlines(&type_timeout_seconds);
         let longest = type_deadlines.values().copied().fold(deadline, u64::max);
 
         // Without a mode, consign chooses ordered mode, and refuses a table that lacks its index.
@@ -109,7 +115,7 @@ impl WorkerOptions {
             .optional("only_types", self.only_types.as_deref().and_then(list))
             .optional("except_types", list(&self.except_types))
             .optional("timeout_seconds", (!type_deadlines.is_empty()).then(|| type_deadlines.into()));
-        Ok(WorkerConfig { config: config.0, concurrency, timeout_seconds })
+        Ok(WorkerConfig { config: config.0, concurrency, timeout_seconds, type_timeout_seconds })
     }
 
     fn check_selection(&self) -> Result<(), InvalidOption> {
@@ -123,19 +129,28 @@ impl WorkerOptions {
         Err(InvalidOption { option: "only_types", error: error.into() })
     }
 
-    /// Returns the relay's timeout for each listed type that the worker takes.
-    fn type_deadlines(&self, worker_timeout: f64) -> Result<BTreeMap<String, u64>, InvalidOption> {
-        let mut deadlines = BTreeMap::new();
+    /// Returns the timeout of each task, and of each handler that has its own.
+    fn type_timeouts(&self, of_worker: Option<f64>) -> Result<BTreeMap<String, f64>, InvalidOption> {
+        let mut timeouts = BTreeMap::new();
         for (name, options) in &self.types {
             let own = timeout(&format!("of {name:?} "), &options.timeout_seconds)?;
-            let margin = if options.is_task { TASK_MARGIN_SECONDS } else { 0 };
-            if self.only_types.as_ref().is_none_or(|only| only.contains(name))
-                && !self.except_types.contains(name)
-            {
-                deadlines.insert(name.clone(), whole_seconds(own.unwrap_or(worker_timeout)) + margin);
-            }
+            let of_task = options.is_task.then(|| of_worker.unwrap_or(TASK_TIMEOUT_SECONDS));
+            timeouts.extend(own.or(of_task).map(|seconds| (name.clone(), seconds)));
         }
-        Ok(deadlines)
+        Ok(timeouts)
+    }
+
+    /// Returns how long the relay waits for each of those types that the worker takes.
+    fn type_deadlines(&self, timeouts: &BTreeMap<String, f64>) -> BTreeMap<String, u64> {
+        let is_taken = |name: &String| {
+            self.only_types.as_ref().is_none_or(|only| only.contains(name))
+                && !self.except_types.contains(name)
+        };
+        let deadline = |(name, seconds): (&String, &f64)| {
+            let margin = if self.types[name].is_task { TASK_MARGIN_SECONDS } else { 0 };
+            (name.clone(), whole_seconds(*seconds) + margin)
+        };
+        timeouts.iter().filter(|(name, _)| is_taken(name)).map(deadline).collect()
     }
 }
 
@@ -216,13 +231,26 @@ mod tests {
             "Mail": {"is_task": true},
         });
 
-        let config = derive(json!({"types": types, "except_types": ["Export"]})).unwrap().config;
+        let options = json!({"types": types, "except_types": ["Export"], "timeout_seconds": 15});
+        let config = derive(options).unwrap().config;
 
         let config: toml::Table = config.parse().unwrap();
         assert_eq!(config["relay"]["drain_seconds"].as_integer(), Some(36));
         let timeouts = config["consumer"][0]["timeout_seconds"].as_table().unwrap();
         let timeouts: Vec<_> = timeouts.iter().map(|(name, it)| (name.as_str(), it.as_integer())).collect();
         assert_eq!(timeouts, [("Mail", Some(17)), ("a \"b\"", Some(31))]);
+    }
+
+    #[test]
+    fn a_task_has_minutes_unless_the_worker_states_a_timeout() {
+        let timeouts = |stated: Option<u64>| {
+            let derived =
+                derive(json!({"types": {"Mail": {"is_task": true}}, "timeout_seconds": stated})).unwrap();
+            (derived.timeout_seconds.to_string(), derived.type_timeout_seconds["Mail"].to_string())
+        };
+
+        assert_eq!(timeouts(None), ("15".into(), "300".into()));
+        assert_eq!(timeouts(Some(60)), ("60".into(), "60".into()));
     }
 
     #[test]

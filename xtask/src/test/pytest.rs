@@ -41,7 +41,8 @@ pub struct Part {
 pub fn parts(step: Step) -> &'static [Part] {
     if step == Step::Clients {
         &[
-            Part { name: "pytest", arguments: &["-k", "not test_worker.py"] },
+            Part { name: "pytest", arguments: &["-k", "not test_worker.py and not test_tasks.py"] },
+            Part { name: "tasks pytest", arguments: &["-k", "test_tasks.py"] },
             Part { name: "workers pytest", arguments: &["-k", "test_worker.py"] },
         ]
     } else {

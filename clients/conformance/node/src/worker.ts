@@ -19,6 +19,7 @@ interface Payload {
   before?: string[];
   started?: string;
   calls?: string;
+  block?: number;
   stopped?: string;
   wait_for?: string;
   retry_until?: string;
@@ -69,6 +70,10 @@ function log(level: string): Logger["warn"] {
 async function callProvider(payload: Payload, call: { attempt?: number }, stop?: () => AbortSignal): Promise<void> {
   if (payload.started) appendFileSync(payload.started, `${process.pid}\n`);
   if (payload.calls) appendFileSync(payload.calls, `${JSON.stringify(call)}\n`);
+  if (payload.block && stop) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, payload.block * 1000);
+    await setTimeout(100, undefined, { signal: stop() });
+  }
   if (payload.stopped && stop) {
     if (!stop().aborted) await once(stop(), "abort");
     writeFileSync(payload.stopped, "");

@@ -13,11 +13,17 @@ const ANSWER_TIMEOUT_MS = 60_000;
 export interface Config {
   text: string;
   concurrency: number;
-  /** For a type without its own timeout. */
-  timeoutMs: number;
+  timeoutMsOf: (type: string) => number;
 }
 
-type Answer = Partial<{ config: string; concurrency: number; timeout_seconds: number; option: string; error: string }>;
+interface Answer {
+  config?: string;
+  concurrency?: number;
+  timeout_seconds?: number;
+  type_timeout_seconds?: Record<string, number>;
+  option?: string;
+  error?: string;
+}
 
 export async function deriveConfig<Tx>(
   binary: string,
@@ -28,7 +34,7 @@ export async function deriveConfig<Tx>(
   const types = inbox.registry.types
     .filter(({ isTask, timeoutMs }) => isTask || timeoutMs !== undefined)
     .map(({ type, isTask, timeoutMs }) => [type, { is_task: isTask, timeout_seconds: seconds(timeoutMs) }] as const);
-  const { config, concurrency, timeout_seconds, option, error } = await ask(binary, {
+  const { config, concurrency, timeout_seconds, type_timeout_seconds, option, error } = await ask(binary, {
     name: inbox.name,
     endpoint: place.endpoint,
     schema: place.searchPath,
@@ -43,8 +49,9 @@ export async function deriveConfig<Tx>(
     types: Object.fromEntries(types),
   });
 
-  if (config && concurrency && timeout_seconds) {
-    return { text: config, concurrency, timeoutMs: Math.round(timeout_seconds * 1000) };
+  if (config && concurrency && timeout_seconds && type_timeout_seconds) {
+    const ofTypes = new Map(Object.entries(type_timeout_seconds));
+    return { text: config, concurrency, timeoutMsOf: (type) => Math.round((ofTypes.get(type) ?? timeout_seconds) * 1000) };
   }
   if (option && error) throw usageError(`${optionName(option)} ${error}`);
   throw new WorkerError(

@@ -12,10 +12,7 @@ export class RunningHandlers {
   onException: Push["onException"];
   readonly #running = new Set<{ type: string; deadline: number }>();
 
-  constructor(
-    private readonly config: Config,
-    private readonly ownTimeoutMs: (type: string) => number | undefined,
-  ) {}
+  constructor(private readonly config: Config) {}
 
   /** True if every slot has a handler that is past its timeout. */
   get isStuck(): boolean {
@@ -29,7 +26,7 @@ export class RunningHandlers {
 
   /** Runs a handler, unless it cannot start within its timeout. */
   async admit(type: string, handle: (push: Push) => Promise<Reply>): Promise<Reply> {
-    const timeoutMs = this.ownTimeoutMs(type) ?? this.config.timeoutMs;
+    const timeoutMs = this.config.timeoutMsOf(type);
     const waitEnds = performance.now() + timeoutMs;
     while (!this.#mayStart(type)) {
       // This answer pauses only its event type, and counts no attempt.

@@ -7,7 +7,7 @@ export interface WorkerOptions {
   concurrency?: number;
   /** False gives up the order. By default, an event waits for the previous event of its aggregate. */
   ordered?: boolean;
-  /** How long a handler or a task may run, unless it has its own `timeoutMs`. Default: 15000. */
+  /** How long a handler or a task may run, unless it has its own `timeoutMs`. Default: 15 s, and 5 minutes for a task. */
   timeoutMs?: number;
   /** Deletes delivered events after this many days, at least 7. By default, all events are kept. */
   retentionDays?: number;

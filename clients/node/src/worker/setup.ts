@@ -54,7 +54,7 @@ export class Setup {
     );
 
     const secret = `whsec_${randomBytes(SECRET_BYTES).toString("base64")}`;
-    const handlers = new RunningHandlers(config, (type) => inbox.registry.ownTimeoutMs(type));
+    const handlers = new RunningHandlers(config);
     server.serve(endpoint(inbox, secret, (type, handle) => handlers.admit(type, handle)));
 
     let setup: Setup | undefined;

@@ -2,6 +2,7 @@
 
 import asyncio
 import inspect
+import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, suppress
 from typing import cast
@@ -98,6 +99,12 @@ class AsyncJob(BaseJob[Session]):
 
     def _sleep(self, seconds: float) -> None:
         _await(asyncio.sleep(seconds))
+
+    def _wait_until_responsive(self) -> None:
+        has_responded = threading.Event()
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(has_responded.set)
+            has_responded.wait()
 
     def _call_from_thread(self, function: Callable[[], Value]) -> Value:
         return asyncio.run_coroutine_threadsafe(util.greenlet_spawn(function), self._loop).result()

@@ -226,11 +226,10 @@ class BaseInbox(Generic[Transaction]):
             with handling(delivery.message):
                 self._run(transaction, Guard(), limits.on_give_up, delivery.payload, error)
 
-        timeout = delivery.handler.timeout_seconds or timeout
-        run_task = partial(self._run_task, timeout=timeout)
+        run_task = partial(self._run_task, timeout=delivery.handler.timeout_seconds or timeout)
         work = run_task if delivery.handler.is_task else self._run_limited_handler
         push = LimitedPush(
-            self.name, delivery, limits, timeout, self._runs, self._markers, self._judge, work, call_back
+            self.name, delivery, limits, self._runs, self._markers, self._judge, work, call_back
         )
         return push.deliver()
 
@@ -264,7 +263,8 @@ class BaseInbox(Generic[Transaction]):
 
         self._driver._release_connection()
         job = self._job_class(self.name, delivery, open_finish)
-        outcome, late_error = job._run(Lease(renew, job._signal_stop, timeout, run.began_at))
+        lease = Lease(renew, job._signal_stop, job._wait_until_responsive, timeout, run.began_at)
+        outcome, late_error = job._run(lease)
         if late_error is None:
             return Result(outcome)
         reason = f"the task failed after its finish had committed ({self._judge.describe(late_error)})"

@@ -60,6 +60,10 @@ class BaseJob(ABC, Generic[Transaction]):
     @abstractmethod
     def _sleep(self, seconds: float) -> None: ...
 
+    @abstractmethod
+    def _wait_until_responsive(self) -> None:
+        """Lets another thread wait until a renewal can run."""
+
     def _call_from_thread(self, function: Callable[[], Value]) -> Value:
         """Lets another thread run a function that uses the inbox's driver."""
         return function()
@@ -184,6 +188,9 @@ class Job(BaseJob[Transaction]):
 
     def _sleep(self, seconds: float) -> None:
         time.sleep(seconds)
+
+    def _wait_until_responsive(self) -> None:
+        """A renewal has its own thread."""
 
 
 def _derive_uuid(text: str) -> str:

@@ -12,6 +12,9 @@ _RENEWAL_SECONDS = LEASE_SECONDS / 3
 _RETRY_SECONDS = 1
 # The task then has the rest of the lease to stop, before another run can begin.
 _UNRENEWED_SECONDS_MAX = 2 * _RENEWAL_SECONDS
+# One turn of the watching thread counts for at most this long. Code that blocks an event loop delays the
+# renewal, which has not failed then.
+_TICK_SECONDS = 1
 _POLL_SECONDS = 0.01
 
 
@@ -22,6 +25,7 @@ class Lease:
         self,
         renew: Callable[[], bool | None],
         stop: Callable[[str], None],
+        wait_until_responsive: Callable[[], None],
         timeout: float | None,
         since: float,
     ) -> None:
@@ -31,12 +35,14 @@ class Lease:
         """
         self._renew = renew
         self._stop = stop
+        self._wait_until_responsive = wait_until_responsive
         self._timeout = timeout
         self._timeout_at = math.inf if timeout is None else time.monotonic() + timeout
         self._context = copy_context()
 
         self._changed = threading.Condition()
-        self._renewed_at = since
+        self._checked_at = since
+        self._unrenewed_seconds = 0.0
         self._renew_at = since + _RENEWAL_SECONDS
         self._is_renewing = False
         self._is_paused = False
@@ -50,7 +56,7 @@ class Lease:
         """Waits for a running renewal, which would fail the DELETE of a REPEATABLE READ transaction."""
         with self._changed:
             self._is_paused = True
-        while self._is_renewing and time.monotonic() < self._renewed_at + _UNRENEWED_SECONDS_MAX:
+        while self._is_renewing and self._unrenewed_seconds < _UNRENEWED_SECONDS_MAX:
             sleep(_POLL_SECONDS)
 
     def resume(self) -> None:
@@ -64,24 +70,32 @@ class Lease:
             self._changed.notify()
 
     def _watch(self) -> None:
+        while self._check_and_wait():
+            self._wait_until_responsive()
+
+    def _check_and_wait(self) -> bool:
+        """Returns false once the lease is closed."""
         with self._changed:
-            while not self._is_closed:
-                now = time.monotonic()
-                expires_at = math.inf if self._is_paused else self._renewed_at + _UNRENEWED_SECONDS_MAX
-                renew_at = math.inf if self._is_paused or self._is_renewing else self._renew_at
+            if self._is_closed:
+                return False
+            now = time.monotonic()
+            self._unrenewed_seconds += min(now - self._checked_at, _TICK_SECONDS)
+            self._checked_at = now
 
-                if now >= self._timeout_at:
-                    self._signal(f"the task exceeded its timeout of {self._timeout:g} seconds")
-                if now >= expires_at:
-                    self._signal("the task's lease could not be renewed")
-                if now >= renew_at:
-                    self._start_renewal(now)
-                    continue
+            if now >= self._timeout_at:
+                self._signal(f"the task exceeded its timeout of {self._timeout:g} seconds")
+            if self._unrenewed_seconds >= _UNRENEWED_SECONDS_MAX and not self._is_paused:
+                self._signal("the task's lease could not be renewed")
+            if now >= self._renew_at and not (self._is_paused or self._is_renewing):
+                self._start_renewal(now)
 
-                later = [each - now for each in (self._timeout_at, expires_at, renew_at) if each > now]
-                self._changed.wait(min([*later, LEASE_SECONDS]))
+            later = [each - now for each in (self._timeout_at, self._renew_at) if each > now]
+            self._changed.wait(min([*later, _TICK_SECONDS]))
+            return not self._is_closed
 
     def _start_renewal(self, now: float) -> None:
+        earlier_seconds = self._unrenewed_seconds
+
         def renew() -> None:
             is_held = self._renew()
             with self._changed:
@@ -89,7 +103,7 @@ class Lease:
                 if is_held is None:
                     self._renew_at = time.monotonic() + _RETRY_SECONDS
                 elif is_held:
-                    self._renewed_at = now
+                    self._unrenewed_seconds -= earlier_seconds
                     self._renew_at = now + _RENEWAL_SECONDS
                 else:
                     self._renew_at = math.inf

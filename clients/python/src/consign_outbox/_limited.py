@@ -1,6 +1,5 @@
 """The push of a task or a limited handler: begins a run, and records how it ended."""
 
-import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Generic
@@ -12,7 +11,7 @@ from ._markers import Markers
 from ._registration import Delivery, Limits
 from ._report import report
 from ._result import Answer, Conflict, Outcome, PartlyApplied, Reject, Result, RunFailed
-from ._runs import LEASE_SECONDS, TABLE, KeyHeldError, NoRun, Run, Runs
+from ._runs import TABLE, KeyHeldError, NoRun, Run, Runs
 
 _LOST_ERRORS = {
     NoRun.CRASHED: "the last run recorded no result, as when its process is killed or loses the database",
@@ -25,8 +24,6 @@ class LimitedPush(Generic[Transaction]):
     consumer: str
     delivery: Delivery
     limits: Limits
-    # An endpoint does not know consign's timeout.
-    timeout: float | None
     runs: Runs[Transaction]
     markers: Markers[Transaction]
     judge: Judge[Transaction]
@@ -34,15 +31,11 @@ class LimitedPush(Generic[Transaction]):
     work: Callable[[Delivery, Run], Result]
     call_back: Callable[[Transaction, Exception], None]
 
-    @property
-    def _has_callback(self) -> bool:
-        return self.limits.on_give_up is not None
-
     def deliver(self) -> Result:
         # The relay's count starts anew after `dead requeue`.
         is_fresh = self.delivery.message.attempt == 1
         try:
-            begun = self.runs.begin(self.delivery.marker, self.limits.attempts, self._has_callback, is_fresh)
+            begun = self.runs.begin(self.delivery.marker, self.limits.attempts, is_fresh)
         except KeyHeldError as error:
             return self.judge.attempt(self.delivery, error)
         except Exception as error:
@@ -92,7 +85,7 @@ class LimitedPush(Generic[Transaction]):
             return self._record_failure(run, error, self.judge.attempt(delivery, error))
 
         if result.outcome == Outcome.DUPLICATE:
-            self._record(lambda: self.runs.end(run, keeps_row=False))
+            self._record(lambda: self.runs.forget(run))
         return result
 
     def _record_failure(self, run: Run, error: Exception, result: Result) -> Result:
@@ -102,12 +95,12 @@ class LimitedPush(Generic[Transaction]):
             self._record(lambda: self.runs.fail(run, counts=False))
             return result
 
-        # consign may no longer wait for an overdue run. Without the row, its next push would start anew.
-        is_overdue = time.monotonic() - run.began_at >= (self.timeout or LEASE_SECONDS)
         is_rejected = result.action == "reject"
-        wants_callback = isinstance(error, Reject) and not isinstance(error, Conflict | PartlyApplied)
-        if is_rejected and not (wants_callback and self._has_callback):
-            self._record(lambda: self.runs.end(run, keeps_row=wants_callback and is_overdue))
+        if is_rejected and (isinstance(error, Conflict | PartlyApplied) or not isinstance(error, Reject)):
+            self._record(lambda: self.runs.forget(run))
+            return result
+        if is_rejected and not self.limits.on_give_up:
+            self._record(lambda: self.runs.end(run))
             return result
 
         if not is_rejected and run.number < self.limits.attempts:
@@ -115,7 +108,7 @@ class LimitedPush(Generic[Transaction]):
             wait = self.limits.wait_after(run.number, self.delivery.message.type)
             return Result(Outcome.FAILED, result.reason, error, wait, Answer.RETRY, run.number == 1)
 
-        if not self._record(lambda: self.runs.end(run, keeps_row=self._has_callback or is_overdue)):
+        if not self._record(lambda: self.runs.end(run)):
             # The row is unreachable, or gone as after a COMMIT whose reply was lost. The next push decides.
             return Result(Outcome.FAILED, result.reason, error, 0, Answer.RETRY, is_notable=True)
         count = "1 attempt" if run.number == 1 else f"{run.number} attempts"
@@ -133,7 +126,7 @@ class LimitedPush(Generic[Transaction]):
             return False
 
     def _give_up(self, error: Exception, reason: str) -> Result:
-        if not self._has_callback:
+        if not self.limits.on_give_up:
             return Result(Outcome.REJECTED, reason, error)
 
         try:

@@ -73,7 +73,7 @@ class Runs(Generic[Transaction]):
     def _table(self) -> str:
         return qualify(self._schema or self._driver._default_schema(), TABLE)
 
-    def begin(self, marker: Marker, attempts: int, has_callback: bool, is_fresh: bool) -> Run | NoRun:
+    def begin(self, marker: Marker, attempts: int, is_fresh: bool) -> Run | NoRun:
         """Takes the key's lease, or raises `KeyHeldError`. A fresh event starts from zero runs."""
         key = marker.key
         with self._transaction() as transaction:
@@ -90,7 +90,7 @@ class Runs(Generic[Transaction]):
             elif state == _GIVEN_UP:
                 return NoRun.GIVEN_UP
             elif state == _ENDING or begun >= attempts:
-                self._end(transaction, Run(key, begun, state), keeps_row=has_callback)
+                self._update(transaction, Run(key, begun, _ENDING), state)
                 return NoRun.ENDING if state == _ENDING else NoRun.CRASHED
 
             run = Run(key, begun + 1, _RUNNING + secrets.token_hex(16))
@@ -108,10 +108,15 @@ class Runs(Generic[Transaction]):
                 transaction, Run(run.key, run.number if counts else run.number - 1, _FAILED), run.state
             )
 
-    def end(self, run: Run, keeps_row: bool) -> bool:
-        """Allows no further run. Returns false if the run has lost the key."""
+    def end(self, run: Run) -> bool:
+        """Allows no further run, even if consign misses the answer. Returns false if the key is lost."""
         with self._transaction() as transaction:
-            return self._end(transaction, run, keeps_row)
+            return self._update(transaction, Run(run.key, run.number, _ENDING), run.state)
+
+    def forget(self, run: Run) -> bool:
+        """Deletes the row of a key that already has a marker."""
+        with self._transaction() as transaction:
+            return self.take(transaction, run)
 
     def take(self, transaction: Transaction, run: Run) -> bool:
         """Deletes the row if the run still has the key. The row's lock then replaces the lease."""
@@ -171,11 +176,6 @@ class Runs(Generic[Transaction]):
         if not self._execute(transaction, insert, values):
             raise KeyHeldError
         return 0, _FAILED, False
-
-    def _end(self, transaction: Transaction, run: Run, keeps_row: bool) -> bool:
-        if keeps_row:
-            return self._update(transaction, Run(run.key, run.number, _ENDING), run.state)
-        return self.take(transaction, run)
 
     def _update(self, transaction: Transaction, run: Run, expected: str, lease_seconds: int = 0) -> bool:
         """MySQL counts only the rows that change, which the new time ensures."""

@@ -311,7 +311,9 @@ fn status_line(
             (Evidence::Missing, None, text)
         }
         "DISCARDED" => {
-            (Evidence::Recorded, None, "an operator discarded the event; see the table consign_audit".into())
+            let text = "the event was cancelled by its producer, or discarded by an operator; the table consign_audit \
+                 lists each discard";
+            (Evidence::Recorded, None, text.into())
         }
         other => (Evidence::Missing, None, format!("the status is {other:?}, which relays ignore")),
     };

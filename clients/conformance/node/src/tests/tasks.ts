@@ -144,14 +144,14 @@ function testRuns<Tx>(fixture: Fixture<Tx>): void {
     assert.deepEqual([await first, second], ["ack", "busy 5: another run holds the key"]);
   });
 
-  test("an overdue last run is not repeated if consign has missed its answer", async () => {
+  test("the last run is not repeated if consign has missed its answer", async () => {
     const endpoint = new Endpoint(fixture);
     let runs = 0;
-    endpoint.inbox.task("Sold", { attempts: 1, timeoutMs: 1 }, () => setTimeout(5, runs++).then(fail));
+    endpoint.inbox.task("Sold", { attempts: 1 }, () => Promise.resolve(runs++).then(fail));
 
     assert.match(await endpoint.push(), /^rejected: gave up after 1 attempt: the attempt failed/);
     assert.match(await endpoint.push(), /^rejected: .*ended in an earlier push/);
-    assert.deepEqual([runs, await endpoint.states()], [1, []]);
+    assert.deepEqual([runs, await endpoint.states()], [1, ["ending"]]);
   });
 
   test("other content is a conflict, without a run or a callback", async () => {

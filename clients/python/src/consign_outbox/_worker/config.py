@@ -20,6 +20,8 @@ class Config:
     """The text has no secret. The database's URL is in a variable, and the signing key in a file."""
     concurrency: int
     timeout_seconds: float
+    type_timeout_seconds: Mapping[str, float]
+    """Replaces `timeout_seconds` for these types."""
 
 
 def describe_worker(
@@ -61,7 +63,8 @@ def derive_config(binary: str, worker: Mapping[str, object], endpoint: str) -> C
     with suppress(ValueError, LookupError, TypeError):
         answer = json.loads(done.stdout)
         if done.returncode == 0:
-            return Config(answer["config"], answer["concurrency"], answer["timeout_seconds"])
+            timeouts = answer["timeout_seconds"], answer["type_timeout_seconds"]
+            return Config(answer["config"], answer["concurrency"], *timeouts)
         refusal = f"{str(answer['option']).replace('timeout_seconds', 'timeout')} {answer['error']}"
     if refusal:
         raise ValueError(refusal)

@@ -30,7 +30,7 @@ class WorkerOptions(TypedDict, total=False):
     ordered: bool | None
     """False gives up the order. By default, the events of each aggregate are handled one at a time."""
     timeout: Duration | None
-    """How long a handler or task without its own timeout may run. Default: 15 seconds."""
+    """For a handler or task without its own timeout. Default: 15 seconds, and 5 minutes for a task."""
     only_types: Collection[str] | None
     """The worker takes only the events of these types."""
     except_types: Collection[str] | None

@@ -116,8 +116,9 @@ class Supervisor:
     def _serving(
         self, listener: socket.socket, config: Config, handle: Callable[..., Result], thread_scope: Scope
     ) -> Iterator[Server]:
-        def handle_push(*message: Any) -> Result:
-            result = handle(*message, timeout=config.timeout_seconds)
+        def handle_push(message_id: Any, event_type: Any, *rest: Any) -> Result:
+            timeout = config.type_timeout_seconds.get(event_type, config.timeout_seconds)
+            result = handle(message_id, event_type, *rest, timeout=timeout)
             is_failure = not isinstance(result.error, RetryLater)
             if result.error is not None and is_failure and self._invocation.options.get("raise_errors"):
                 self._errors.append(result.error)
@@ -125,11 +126,8 @@ class Supervisor:
                     self.stop()
             return result
 
-        timeouts = {
-            name: each.timeout_seconds for name, each in self._handlers.items() if each.timeout_seconds
-        }
         handlers = self._running_handlers = RunningHandlers(
-            config.concurrency, config.timeout_seconds, timeouts
+            config.concurrency, config.timeout_seconds, config.type_timeout_seconds
         )
         server = self._server = Server(listener, handle_push, thread_scope, handlers)
 
