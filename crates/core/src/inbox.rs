@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::delivery::{AckPermit, Delivery, Message, Receipt, ReceiptLost};
+use crate::event::REPROCESSED_HEADER;
 use crate::operation::Operation;
 use crate::outcome::Proof;
 use crate::ports::{DeadDelivery, InboxStore, ParkDelivery, Parking, StoreError};
@@ -42,6 +43,11 @@ pub enum Processed {
     Conflict,
     /// The same or a newer version was already applied to the aggregate: nothing was changed.
     Stale,
+}
+
+/// Returns whether the message is the copy that was parked when an operator reprocessed its conflict.
+pub fn is_reprocessed(message: &Message) -> bool {
+    message.last_header(REPROCESSED_HEADER).is_some()
 }
 
 /// Why a guard skipped a message that is not merely late, so that an operation may be lost.

@@ -237,7 +237,7 @@ impl StoredMarker {
 
 impl Comparison {
     /// Returns the content fingerprint of a message. A payload that is not JSON counts byte by byte.
-    pub(crate) fn content_of(message: &Message) -> Self {
+    pub fn content_of(message: &Message) -> Self {
         let payload = match Json::parse(&message.body) {
             Ok(json) => Self::fingerprint_of(&json),
             Err(_) => Self::Fingerprint(hex::encode(Sha256::digest(&message.body))),

@@ -313,6 +313,17 @@ pub trait InboxTransaction: Send + Sized {
         }
     }
 
+    /// If the operation [is being reprocessed](InboxStore::is_reprocessing), resolves its conflict and deletes the marker
+    /// that it conflicts with. The caller then inserts the operation's own marker, or rolls back.
+    fn release_marker(
+        &mut self,
+        operation: &Operation,
+        message: &Message,
+    ) -> impl Future<Output = Result<(), StoreError>> + Send {
+        let _ = (operation, message);
+        async { Ok(()) }
+    }
+
     /// Reads and locks the consumer's progress for each aggregate, in the given (sorted) order.
     fn lock_progress(
         &mut self,
@@ -609,6 +620,26 @@ pub trait InboxStore: Send + Sync {
         message: &Message,
     ) -> impl Future<Output = Result<(), StoreError>> + Send {
         async { self.record_conflict(operation, message, &StoredMarker::default()).await }
+    }
+
+    /// Returns whether an operator has chosen to apply this conflicting operation, and no transaction has done so yet.
+    fn is_reprocessing(
+        &self,
+        operation: &Operation,
+    ) -> impl Future<Output = Result<bool, StoreError>> + Send {
+        let _ = operation;
+        async { Ok(false) }
+    }
+
+    /// Records that an operation that was being reprocessed has changed nothing, and commits. Either its marker
+    /// exists already (`is_applied`), or a guard has skipped it.
+    fn end_reprocessing(
+        &self,
+        operation: &Operation,
+        is_applied: bool,
+    ) -> impl Future<Output = Result<(), StoreError>> + Send {
+        let _ = (operation, is_applied);
+        async { Ok(()) }
     }
 
     /// Stores a dead letter and commits.

@@ -10,6 +10,7 @@ use consign_core::declared::{DeclaredChange, ExpectRows};
 use consign_core::delivery::Message;
 use consign_core::finding::counted;
 use consign_core::guard::{Guard, Verdict};
+use consign_core::inbox::is_reprocessed;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
 use consign_store::{Inbox, Transaction};
@@ -60,7 +61,7 @@ pub async fn try_message<'a>(
             ran: Vec::new(),
         },
         Ok((operation, change)) => {
-            let (outcome, ran) = run_and_roll_back(&inbox.await?, &operation, &change).await?;
+            let (outcome, ran) = run_and_roll_back(&inbox.await?, message, &operation, &change).await?;
             Report { consumer: consumer.consumer.name(), operation: Some(operation), outcome, ran }
         }
     };
@@ -84,12 +85,13 @@ fn type_mismatch(consumer: &ConsumerConfig, message: &Message) -> Option<String>
 /// Runs every step up to the commit, and rolls back.
 async fn run_and_roll_back(
     inbox: &Inbox,
+    message: &Message,
     operation: &Operation,
     change: &DeclaredChange,
 ) -> anyhow::Result<(Outcome, Vec<Ran>)> {
     let mut tx = inbox.begin().await?;
     let mut ran = Vec::new();
-    let outcome = run_steps(&mut tx, operation, change, &mut ran).await;
+    let outcome = run_steps(&mut tx, message, operation, change, &mut ran).await;
     tx.rollback().await.context("the rollback failed; the server rolls back when the connection ends")?;
     let outcome = match outcome? {
         Some(outcome) => outcome,
@@ -101,17 +103,21 @@ async fn run_and_roll_back(
 /// Returns `None` if the key already has a marker.
 async fn run_steps(
     tx: &mut Transaction,
+    message: &Message,
     operation: &Operation,
     change: &DeclaredChange,
     ran: &mut Vec<Ran>,
 ) -> Result<Option<Outcome>, StoreError> {
+    if is_reprocessed(message) {
+        tx.release_marker(operation, message).await?;
+    }
     match tx.mark(operation).await {
         Ok(Mark::Inserted) => {}
         Ok(Mark::Taken) => return Ok(None),
         Err(error) => return classify_error(error).map(Some),
     }
     if let Some(guard) = &operation.guard
-        && let Some(held) = check_guard(tx, &operation.consumer, guard).await?
+        && let Some(held) = check_guard(tx, message, &operation.consumer, guard).await?
     {
         return Ok(Some(held));
     }
@@ -145,6 +151,7 @@ async fn run_steps(
 /// Returns the outcome if the ordering guard blocks the operation.
 async fn check_guard<Tx: InboxTransaction>(
     tx: &mut Tx,
+    message: &Message,
     consumer: &str,
     guard: &Guard,
 ) -> Result<Option<Outcome>, StoreError> {
@@ -155,7 +162,8 @@ async fn check_guard<Tx: InboxTransaction>(
     Ok(match guard.judge(applied.as_ref()) {
         Verdict::Apply(_) => None,
         Verdict::Stale if guard.has_last_version(applied.as_ref()) => {
-            Some(Outcome::Conflict(format!("another key has this version of {}", guard.aggregate)))
+            let existing = format!("another key has this version of {}", guard.aggregate);
+            (!is_reprocessed(message)).then_some(Outcome::Conflict(existing))
         }
         Verdict::Stale => Some(Outcome::Stale),
         Verdict::Gap { expected, version } => Some(Outcome::Gap { expected, version }),

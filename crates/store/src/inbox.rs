@@ -5,7 +5,7 @@
 //! - Applying a message: `transaction` is the inbox's own transaction, and `apply` works in the caller's. They use
 //!   `marker`, `progress` for guards, and `handler_error` for the errors of business writes.
 //! - Messages that are not applied: `parking` stores retries, and `record` conflicts and dead letters.
-//!   `message_row` finds a message's row.
+//!   `message_row` finds a message's row, and `reprocessing` lets a conflicting message replace a marker.
 //! - Retention: `purge` deletes markers, and `cutoff` stops the messages that are older than a purge.
 //! - Operators: `conflict`, `dead`, `failed_push`, `held`, `names`, `skip` and `trace`.
 //! - Checks of a config against the tables: `check`, `content`, `demand`, `findings` and `unfilled`.
@@ -50,6 +50,7 @@ mod parking;
 pub(crate) mod progress;
 pub mod purge;
 mod record;
+mod reprocessing;
 pub mod skip;
 pub mod trace;
 pub(crate) mod transaction;
@@ -220,6 +221,22 @@ impl<D: Backend> InboxStore for Inbox<D> {
         message: &Message,
     ) -> Result<(), StoreError> {
         self.commit_conflict(ConflictDraft::of_reused_version(operation, message)?).await
+    }
+
+    async fn is_reprocessing(&self, operation: &Operation) -> Result<bool, StoreError> {
+        let operation = operation.clone();
+        let reading = self
+            .store()
+            .read(move |session| async move { reprocessing::is_pending(session, &operation).await }.boxed());
+        reading.await
+    }
+
+    async fn end_reprocessing(&self, operation: &Operation, is_applied: bool) -> Result<(), StoreError> {
+        let operation = operation.clone();
+        let unit = self.store().transact(Purpose::General, move |session| {
+            async move { reprocessing::end(session, &operation, is_applied).await.map(drop) }.boxed()
+        });
+        unit.await
     }
 
     async fn record_dead(&self, dead: &DeadDelivery<'_>) -> Result<(), StoreError> {

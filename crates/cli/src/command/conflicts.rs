@@ -12,7 +12,7 @@ use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::{self, Decisions, Exit, Form, Payload, Table};
 use consign_store::Inbox;
 use consign_store::operators::local_time::LocalTimes;
-use consign_store::record::{ConflictFilter, ConflictRecord};
+use consign_store::record::{ConflictFilter, ConflictRecord, REPROCESSING, SKIPPED};
 use serde_json::{Map, Value, json};
 
 use crate::actor::ActorArguments;
@@ -53,8 +53,8 @@ enum ConflictsAction {
 }
 
 const RESOLVE_HELP: &str = "--keep: keep the change that was applied first. If the same conflicting content arrives again, the \
-     conflict is reopened.\n\n--reprocess: delete the deduplication record, so that the running consumers \
-     apply the conflicting message as a NEW operation, in addition to the first one. The first operation is \
+     conflict is reopened.\n\n--reprocess: let a running consumer apply the conflicting message as a NEW \
+     operation, in addition to the first one. The conflict stays unresolved until then. The first operation is \
      NOT undone: points that it awarded stay awarded. If only one of the two may count, correct the \
      business tables yourself.\n\nExamples:\n  consign conflicts resolve 3 4 --keep --actor mei --note \
      \"typing error\"\n  consign conflicts resolve 5 --reprocess --note TICKET-812";
@@ -205,9 +205,11 @@ async fn resolve(config: &Config, resolve: &Resolve) -> anyhow::Result<Exit> {
             Ok(true) if resolve.keep => decisions.done(id, "kept", "the first message stays in effect")?,
             Ok(true) => decisions.done(
                 id,
-                "reprocessed",
-                "deleted the deduplication record; the running consumers will apply the message as a new \
-                 operation, and the first operation is not undone",
+                REPROCESSING,
+                &format!(
+                    "a running consumer will try to apply the message as a new operation, and the first operation \
+                     is not undone; `consign conflicts show {id}` has the outcome"
+                ),
             )?,
             Ok(false) => decisions.failed(id, &explain_unresolvable(&inbox, id).await),
             Err(error) => decisions.failed(id, &error.into()),
@@ -219,6 +221,10 @@ async fn resolve(config: &Config, resolve: &Resolve) -> anyhow::Result<Exit> {
 /// Explains why the conflict `id` could not be resolved.
 async fn explain_unresolvable(inbox: &Inbox, id: i64) -> anyhow::Error {
     match inbox.conflict(id).await {
+        Ok(Some(conflict)) if conflict.resolved_at.is_none() => anyhow::anyhow!(
+            "the conflict is being reprocessed: wait until a consumer has tried its message, or run `consign status` \
+             to see why the message waits"
+        ),
         Ok(Some(conflict)) => {
             let at = conflict.resolved_at.as_deref().unwrap_or("an unknown time");
             let at = LocalTimes::print(inbox.database(), at).await;
@@ -300,7 +306,7 @@ fn format_conflict(conflict: &ConflictRecord, times: &LocalTimes) -> String {
     let mut common = Table::new(["CONFLICT", &conflict.id.to_string()]);
     let resolution = match (&conflict.resolution, &conflict.resolved_at) {
         (Some(resolution), Some(at)) => format!("{resolution} at {}", times.printed(at)),
-        (Some(resolution), None) => resolution.clone(),
+        (Some(resolution), None) => format!("unresolved: {resolution}"),
         (None, _) => "unresolved".into(),
     };
     let message = format!("{} ({})", or_none(&conflict.message_id), or_none(&conflict.message_type));
@@ -328,7 +334,17 @@ fn format_conflict(conflict: &ConflictRecord, times: &LocalTimes) -> String {
         || "    (unknown: the applied event is not in any outbox of this database)\n".into(),
         Payload::lines,
     );
-    let hint = match (&conflict.resolution, can_reprocess(conflict)) {
+    let hint = match (conflict.resolution.as_deref(), can_reprocess(conflict)) {
+        (Some(REPROCESSING), _) => {
+            "\nThe message is not applied yet. `consign status` shows whether it is waiting or has \
+             become a dead letter.\n"
+                .into()
+        }
+        (Some(SKIPPED), _) => format!(
+            "\nThe message was not applied, because its aggregate already has a later version or state. Correct \
+             the\nbusiness tables if they lack its change, then run `consign conflicts resolve {} --keep`.\n",
+            conflict.id
+        ),
         (Some(_), _) => String::new(),
         (None, true) => format!(
             "\nResolve it with `consign conflicts resolve {0} --keep` or `consign conflicts resolve {0} \

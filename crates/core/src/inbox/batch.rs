@@ -12,7 +12,10 @@
 use std::collections::{HashMap, VecDeque};
 
 use crate::inbox::transaction::{self, Halt, classify};
-use crate::inbox::{FailureOrigin, Handler, InboxFailure, ProcessError, Processed, Success, Work};
+use crate::inbox::{
+    FailureOrigin, Handler, InboxFailure, ProcessError, Processed, Success, Work, is_reprocessed,
+};
+use crate::operation::StoredMarker;
 use crate::ports::{InboxStore, StoreError};
 use crate::safeguard::Safeguard;
 
@@ -57,6 +60,7 @@ where
             break;
         }
     }
+    batch.end_reprocessing().await;
     batch.results.into_iter().map(|result| result.expect("every operation has a result")).collect()
 }
 
@@ -160,12 +164,12 @@ where
                 Ok(())
             }
             // A guard has found a new key with the last applied version. Record that conflict after the rollback.
-            Err(Halt::Operation(_, Ok(conflict @ Success { processed: Processed::Conflict, .. })))
+            Err(Halt::Operation(_, Ok(Success { processed: Processed::Conflict, .. })))
                 if work.len() == 1 =>
             {
-                let recorded = self.store.record_reused_version(work[0].operation, work[0].message).await;
+                let recorded = self.judge_reused_version(work[0]).await;
                 self.results[group.members[0]] =
-                    Some(recorded.map(|()| conflict).map_err(|error| classify(error).into()));
+                    Some(recorded.map(Success::from).map_err(|error| classify(error).into()));
                 Ok(())
             }
             Err(halt) => self.handle_halt(halt, group, queue),
@@ -184,19 +188,23 @@ where
             }
         })?;
 
-        let mut without_marker = Vec::with_capacity(group.members.len());
+        let mut to_apply = Vec::with_capacity(group.members.len());
         for (&index, marker) in group.members.iter().zip(markers) {
             let Some(marker) = marker else {
-                without_marker.push(index);
+                to_apply.push(index);
                 continue;
             };
 
-            let Work { operation, message, .. } = self.work[index];
-            let result = match operation.same_as(&marker) {
+            let work = self.work[index];
+            let result = match work.operation.same_as(&marker) {
                 Ok(true) => Ok(Processed::Duplicate),
                 Ok(false) if Safeguard::ConflictIsRecorded.is_disabled_by_test() => Ok(Processed::Duplicate),
-                Ok(false) => match self.store.record_conflict(operation, message, &marker).await {
-                    Ok(()) => Ok(Processed::Conflict),
+                Ok(false) => match self.judge_other_content(work, &marker).await {
+                    Ok(Some(processed)) => Ok(processed),
+                    Ok(None) => {
+                        to_apply.push(index);
+                        continue;
+                    }
                     Err(_) if Safeguard::ConflictRecordCommitted.is_disabled_by_test() => {
                         Ok(Processed::Conflict)
                     }
@@ -208,8 +216,50 @@ where
             self.results[index] = Some(result.map(Success::from).map_err(InboxFailure::from));
         }
 
-        group.members = without_marker;
+        group.members = to_apply;
         Ok(())
+    }
+
+    /// Returns the result of an operation whose key has a marker with other content, or `None` to replace that marker.
+    async fn judge_other_content(
+        &self,
+        work: Work<'_, H>,
+        marker: &StoredMarker,
+    ) -> Result<Option<Processed>, StoreError> {
+        if self.store.is_reprocessing(work.operation).await? {
+            // Only the parked copy is applied, because only its push has an id of its own. Another copy is no new
+            // conflict, or `on_conflict = "stop"` would stop the consumer before it reaches the parked one.
+            return Ok((!is_reprocessed(work.message)).then_some(Processed::Duplicate));
+        }
+        self.store.record_conflict(work.operation, work.message, marker).await?;
+        Ok(Some(Processed::Conflict))
+    }
+
+    /// Records the conflict of a reused version, unless a parked copy of the message is about to be applied.
+    async fn judge_reused_version(&self, work: Work<'_, H>) -> Result<Processed, StoreError> {
+        if self.store.is_reprocessing(work.operation).await? {
+            return Ok(Processed::Duplicate);
+        }
+        self.store.record_reused_version(work.operation, work.message).await?;
+        Ok(Processed::Conflict)
+    }
+
+    /// Records the outcome of each reprocessed message that is finished, although no transaction has committed it.
+    async fn end_reprocessing(&mut self) {
+        for (work, result) in self.work.iter().zip(&mut self.results) {
+            let processed = match result {
+                Some(Ok(success)) if is_reprocessed(work.message) => success.processed,
+                Some(_) | None => continue,
+            };
+            let is_applied = match processed {
+                Processed::Duplicate => true,
+                Processed::Stale => false,
+                Processed::Applied | Processed::Conflict => continue,
+            };
+            if let Err(error) = self.store.end_reprocessing(work.operation, is_applied).await {
+                *result = Some(Err(classify(error).into()));
+            }
+        }
     }
 
     /// Acts on a rollback: queues the group again, whole or in pieces, or records its results. An error is a

@@ -6,11 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::REPROCESSED_HEADER;
 use crate::guard::{Progress, Verdict};
 use crate::inbox::{
     EachFailed, FailureOrigin, Handler, HandlerError, InboxFailure, ProcessError, Processed, SkipWarning,
-    Success, Work, cutoff,
+    Success, Work, cutoff, is_reprocessed,
 };
 use crate::ports::{Advance, CommitError, InboxStore, InboxTransaction, Mark, StoreError};
 use crate::safeguard::Safeguard;
@@ -136,8 +135,13 @@ async fn check_cutoff<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]
     Err(Halt::Operation(at, Err(InboxFailure { error, cause: FailureOrigin::BeforeCutoff })))
 }
 
-/// Inserts the markers in byte order of their keys, so that concurrent transactions cannot deadlock.
+/// Inserts the markers in byte order of their keys, so that concurrent transactions cannot deadlock. The marker
+/// of a reprocessed conflict replaces the key's earlier one, which a rollback restores.
 async fn mark<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Result<Mark, StoreError> {
+    for work in work.iter().filter(|work| is_reprocessed(work.message)) {
+        tx.release_marker(work.operation, work.message).await?;
+    }
+
     if let [only] = work {
         return tx.mark(only.operation).await;
     }
@@ -207,7 +211,7 @@ async fn judge_stale<Tx: InboxTransaction, H: Handler<Tx>>(
     has_last_version: bool,
 ) -> Result<Option<Success>, Halt> {
     let skip = |warning| Ok(Some(Success { processed: Processed::Stale, warning }));
-    let is_reprocessed = work.message.headers.iter().any(|(name, _)| name == REPROCESSED_HEADER);
+    let is_reprocessed = is_reprocessed(work.message);
     if !has_last_version {
         return skip(is_reprocessed.then_some(SkipWarning::ReprocessedTooLate));
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use consign_core::json::Json;
 use consign_operations::lookup_errors::of_half;
 use consign_store::operators::local_time::LocalTimes;
-use consign_store::record::{ConflictFilter, ConflictRecord};
+use consign_store::record::{ConflictFilter, ConflictRecord, REPROCESSING, SKIPPED};
 use hyper::StatusCode;
 use maud::{Markup, html};
 
@@ -75,8 +75,9 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     let content = html! {
         p { (text(conflict.consumer.as_str())) " · " (conflict.count) " × · " (local_date(&times, conflict.last_seen_at.as_str())) }
         (table(visit.say(["Field", "Applied", "Received later"], ["项目", "已生效", "后到"]), facts.into_iter().chain(compare_payloads(visit, &conflict))))
-        @if let Some(resolution) = &conflict.resolution {
-            (Level::Good.notice(html! { (text(resolution.as_str())) " · " (local_date(&times, conflict.resolved_at.as_deref())) }))
+        (render_reprocessing(visit, &conflict))
+        @if conflict.resolved_at.is_some() {
+            (Level::Good.notice(html! { (text(conflict.resolution.as_deref())) " · " (local_date(&times, conflict.resolved_at.as_deref())) }))
         } @else if visit.may_act() {
             (Level::Warning.notice(visit.say(
                 "Reprocess does not undo the first message: the later message is applied in addition to it.",
@@ -87,6 +88,22 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         (equivalent_command(visit, &["conflicts", "show", &conflict.id.to_string()]))
     };
     Ok(frame::page(visit, &conflict.business_key, &content))
+}
+
+/// Explains why a conflict is unresolved although an operator has reprocessed it.
+fn render_reprocessing(visit: &Visit<'_>, conflict: &ConflictRecord) -> Markup {
+    match conflict.resolution.as_deref() {
+        Some(REPROCESSING) => Level::Warning.notice(visit.say(
+            "The reprocessed message is not applied yet. It is waiting for a consumer, or has become a dead letter.",
+            "重新处理的消息尚未生效：它正在等待消费者，或者已成为死信。",
+        )),
+        Some(SKIPPED) => Level::Bad.notice(visit.say(
+            "The reprocessed message was not applied, because its aggregate already has a later version or state. \
+             Correct the business tables if they lack its change, then keep what was applied.",
+            "重新处理的消息没有生效，因为它的聚合已有更新的版本或状态。如果业务表缺少它的变更，请先更正，再保留已生效的。",
+        )),
+        Some(_) | None => html! {},
+    }
 }
 
 /// Compares two JSON payloads field by field and marks the differences. Other payloads are shown whole.
@@ -134,7 +151,7 @@ pub async fn resolve(visit: &Visit<'_>) -> PageResult {
     if !is_resolved {
         return Err(visit.failure(
             StatusCode::CONFLICT,
-            "Nothing was changed: the conflict is already resolved or does not exist.",
+            "Nothing was changed: the conflict is already resolved, is being reprocessed, or does not exist.",
             "未执行任何操作：它已不再等待处理。",
         ));
     }

@@ -19,6 +19,7 @@ use consign_core::printed::shell_operand;
 use consign_core::value::Timestamp;
 use consign_store::inbox::trace::{REPLACED, is_provisional};
 use consign_store::outbox::ordered::blockers::{Blocker, BlockerCause};
+use consign_store::record::REPROCESSING;
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
 
 use super::Contents;
@@ -114,7 +115,7 @@ pub struct Addressee<'a> {
 #[derive(Debug, PartialEq, Eq)]
 pub enum ConsumerState<'a> {
     Applied,
-    /// The event's content was applied. An operator has then reprocessed a conflict, which deleted the marker.
+    /// The event's content was applied. An operator has then reprocessed a conflict, which replaced the marker.
     Replaced,
     /// A failed handler committed part of its work, with a provisional marker.
     PartlyApplied,
@@ -451,6 +452,7 @@ pub fn state_of<'a>(
     event_id: &str,
 ) -> ConsumerState<'a> {
     let is_replaced = resolution_of(found) == Some(REPLACED);
+    let is_reprocessing = resolution_of(found) == Some(REPROCESSING);
     if let (Some(marker), Some(operation)) = (&found.marker, operation) {
         if is_provisional(marker.fingerprint.as_deref()) {
             return ConsumerState::PartlyApplied;
@@ -460,12 +462,17 @@ pub fn state_of<'a>(
             Ok(true) if by == Some(event_id) => ConsumerState::Applied,
             Ok(true) => ConsumerState::Duplicate(by),
             Ok(false) if is_replaced => ConsumerState::Replaced,
-            Ok(false) => ConsumerState::Conflict(found.conflict.as_ref()),
+            Ok(false) if is_reprocessing && found.parked.is_some() => ConsumerState::Parked,
+            Ok(false) => match &found.dead {
+                Some(dead) if is_reprocessing => ConsumerState::Dead(dead),
+                Some(_) | None => ConsumerState::Conflict(found.conflict.as_ref()),
+            },
             Err(unknown) => ConsumerState::OtherComparison(unknown.0),
         };
     }
 
-    // A key has no marker while its reprocessed message waits. A repair must not send its other events again.
+    // Data format 9 deleted the marker before the reprocessed message was applied. A repair must not send the key's other
+    // events again.
     if is_replaced {
         return ConsumerState::Replaced;
     }
@@ -483,7 +490,7 @@ pub fn state_of<'a>(
             .map_or(ConsumerState::Nowhere, |_| ConsumerState::Conflict(found.conflict.as_ref()));
     }
     // A reused version leaves a conflict without a marker.
-    let conflict = found.conflict.as_ref().filter(|record| record.resolution.is_none());
+    let conflict = found.conflict.as_ref().filter(|record| is_reprocessing || record.resolution.is_none());
     conflict.map_or(ConsumerState::Stale, |record| ConsumerState::Conflict(Some(record)))
 }
 
@@ -501,7 +508,8 @@ fn report_with_resolution(
     (command, target): RecordKind,
 ) {
     let at = record.and_then(|record| record.last_seen_at.as_ref());
-    if let Some(resolution) = record.and_then(|record| record.resolution.as_ref()) {
+    let resolution = record.and_then(|record| record.resolution.as_deref());
+    if let Some(resolution) = resolution.filter(|resolution| *resolution != REPROCESSING) {
         return lines.fact(
             stage,
             Evidence::Recorded,

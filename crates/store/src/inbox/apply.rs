@@ -5,9 +5,8 @@
 //! from a conflict.
 
 use consign_core::delivery::Message;
-use consign_core::event::REPROCESSED_HEADER;
 use consign_core::guard::Verdict;
-use consign_core::inbox::{ProcessError, Processed, cutoff};
+use consign_core::inbox::{ProcessError, Processed, cutoff, is_reprocessed};
 use consign_core::operation::Operation;
 use consign_core::ports::{Advance, StoreError};
 use futures_util::FutureExt;
@@ -18,7 +17,7 @@ use crate::driver::session::{Insertion, Session};
 use crate::driver::unit::UnitError;
 use crate::inbox::marker::PreparedInbox;
 use crate::inbox::progress::ProgressKeys;
-use crate::inbox::{Inbox, record};
+use crate::inbox::{Inbox, record, reprocessing};
 use crate::operators::record::draft::ConflictDraft;
 use crate::table::diagnostic::explain_unexpected_key;
 
@@ -83,16 +82,27 @@ impl<D: SqlxBackend> Inbox<D> {
         let begun = session.begin_operation(SET_SAVEPOINT).await;
         begun.map_err(|error| ProcessError::Store(self.store().classify(&error)))?;
 
-        let result = match insert_marker(session, &prepared, operation).await {
-            Ok(Insertion::Inserted) => match apply_guard(session, &prepared, operation).await {
-                Ok(Processed::Applied) => self.check_cutoff(&operation.consumer, message).await,
-                Ok(Processed::Conflict) => self.judge_reused_version(session, operation, message).await,
-                other => other,
-            },
-            Ok(Insertion::Taken { error, .. }) => self
-                .compare_with_marker(session, &prepared, operation, message, error)
-                .await
-                .map_err(NotApplied::Unit),
+        let marking = match insert_marker(session, &prepared, operation).await {
+            Ok(Insertion::Inserted) => Ok(Marking::Inserted),
+            Ok(Insertion::Taken { error, .. }) => {
+                self.compare_with_marker(session, &prepared, operation, message, error).await
+            }
+            Err(error) => Err(error),
+        };
+        let is_replaced = matches!(marking, Ok(Marking::Replaced));
+        let result = match marking {
+            Ok(Marking::Inserted | Marking::Replaced) => {
+                match apply_guard(session, &prepared, operation).await {
+                    Ok(Processed::Conflict) if !is_replaced => {
+                        self.judge_reused_version(session, &prepared, operation, message).await
+                    }
+                    Ok(Processed::Applied | Processed::Conflict) => {
+                        self.check_cutoff(&operation.consumer, message).await
+                    }
+                    other => other,
+                }
+            }
+            Ok(Marking::Refused(processed)) => Ok(processed),
             Err(error) => Err(error.into()),
         };
 
@@ -105,6 +115,13 @@ impl<D: SqlxBackend> Inbox<D> {
         let ended = session.run(end).await.map_err(|error| self.process_error(error));
 
         match result {
+            Ok(Processed::Stale) if is_replaced => {
+                ended?;
+                reprocessing::end(session, operation, false)
+                    .await
+                    .map_err(|error| self.process_error(error))?;
+                Ok(Processed::Stale)
+            }
             Ok(processed) => ended.map(|()| processed),
             Err(NotApplied::Process(error)) => ended.and(Err(error)),
             Err(NotApplied::Unit(error)) => {
@@ -142,6 +159,7 @@ impl<D: SqlxBackend> Inbox<D> {
     async fn judge_reused_version(
         &self,
         session: &mut Session<'_>,
+        prepared: &PreparedInbox,
         operation: &Operation,
         message: &Message,
     ) -> Result<Processed, NotApplied> {
@@ -150,7 +168,9 @@ impl<D: SqlxBackend> Inbox<D> {
             Err(NotApplied::Process(ProcessError::Handler(_))) => return Ok(Processed::Stale),
             checked => checked?,
         };
-        if message.last_header(REPROCESSED_HEADER).is_some() {
+        if reprocessing::release_marker(session, prepared, operation, message).await?
+            || is_reprocessed(message)
+        {
             return Ok(Processed::Applied);
         }
 
@@ -161,7 +181,8 @@ impl<D: SqlxBackend> Inbox<D> {
         Ok(Processed::Conflict)
     }
 
-    /// Decides whether a taken key means a duplicate message or a conflict.
+    /// Decides whether a taken key means a duplicate message or a conflict. The caller's loop reads no parked
+    /// messages, so any copy of a conflicting message that is being reprocessed replaces the marker.
     async fn compare_with_marker(
         &self,
         session: &mut Session<'_>,
@@ -169,7 +190,7 @@ impl<D: SqlxBackend> Inbox<D> {
         operation: &Operation,
         message: &Message,
         key_error: StoreError,
-    ) -> Result<Processed, UnitError> {
+    ) -> Result<Marking, UnitError> {
         // A trigger may have written rows, although the marker was not inserted.
         session.run(ROLL_BACK_TO_SAVEPOINT).await?;
         let Some(existing) = prepared.prepare_read(&[operation])?.run_latest(session).await?.pop().flatten()
@@ -182,11 +203,19 @@ impl<D: SqlxBackend> Inbox<D> {
         };
 
         match operation.same_as(&existing) {
-            Ok(true) => Ok(Processed::Duplicate),
+            Ok(true) => Ok(Marking::Refused(Processed::Duplicate)),
             Ok(false) => {
+                if reprocessing::release_marker(session, prepared, operation, message).await? {
+                    return match insert_marker(session, prepared, operation).await? {
+                        Insertion::Inserted => Ok(Marking::Replaced),
+                        Insertion::Taken { .. } => {
+                            Err(StoreError::Contended("the marker was replaced concurrently".into()).into())
+                        }
+                    };
+                }
                 let draft = ConflictDraft::new(operation, message, &existing)?;
                 record::conflict(session, &draft, self.shared.outbox.as_ref()).await?;
-                Ok(Processed::Conflict)
+                Ok(Marking::Refused(Processed::Conflict))
             }
             // The message is valid. It waits until the config defines the marker's comparison version.
             Err(unknown) => Err(StoreError::Schema(unknown.to_string()).into()),
@@ -202,6 +231,15 @@ impl<D: SqlxBackend> Inbox<D> {
             Ok(()) => unreachable!("`reset_if_stale` returns the error unchanged"),
         }
     }
+}
+
+/// Whether the transaction has written the operation's marker.
+enum Marking {
+    Inserted,
+    /// The operation's conflict was being reprocessed, and its marker has taken the place of the earlier one.
+    Replaced,
+    /// The key keeps its marker, so the operation is a duplicate or a conflict.
+    Refused(Processed),
 }
 
 enum NotApplied {

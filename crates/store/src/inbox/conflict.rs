@@ -6,18 +6,16 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
-use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::flag::Flag;
+use crate::inbox::message_row::MessageRow;
 use crate::inbox::record::WHOLE_PAYLOAD;
 use crate::inbox::{Inbox, cutoff, parking};
 use crate::operators::audit;
 use crate::operators::record::draft::{AuditDraft, ParkedDraft};
-use crate::operators::record::{Audit, ConflictFilter, ConflictRecord, LIST_PAYLOAD_BYTES};
-use crate::sql::{CONFLICT_LOCK, CONFLICT_RESOLVE, CONFLICT_SELECT, MARKER_DELETE};
-use crate::table::introspection::TableShape;
-use crate::table::mapping::MarkerMapping;
+use crate::operators::record::{Audit, ConflictFilter, ConflictRecord, LIST_PAYLOAD_BYTES, REPROCESSING};
+use crate::sql::{CONFLICT_LOCK, CONFLICT_RESOLVE, CONFLICT_SELECT, PARKED_FIND};
 use crate::table::numbers::count;
 
 impl<D: Backend> Inbox<D> {
@@ -34,12 +32,13 @@ impl<D: Backend> Inbox<D> {
         reading.await
     }
 
-    /// Resolves a conflict by keeping the applied message. Returns false if it is unknown or resolved.
+    /// Resolves a conflict by keeping the applied message. Returns false if it is unknown or resolved, or if its
+    /// reprocessed message is still parked.
     pub async fn keep_conflict(&self, id: i64, audit: &Audit) -> Result<bool, StoreError> {
         let audit = audit.clone();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let Some(conflict) = find(session, id, true).await? else { return Ok(false) };
+                let Some(conflict) = find_undecided(session, id).await? else { return Ok(false) };
                 resolve(session, &conflict, "kept", &audit, "conflict_keep").await
             }
             .boxed()
@@ -47,29 +46,28 @@ impl<D: Backend> Inbox<D> {
         unit.await
     }
 
-    /// Resolves a conflict in favour of the rejected message: deletes the marker and parks the message for
-    /// immediate processing. Returns false if the conflict is unknown or already resolved.
+    /// Parks the rejected message for immediate processing. The transaction that applies it replaces the key's
+    /// marker, and resolves the conflict. Returns false in the same cases as [`Inbox::keep_conflict`].
     ///
     /// The changes of the first message are not undone. Fails with [`StoreError::Data`] if the stored message
     /// is truncated. An error changes nothing.
     pub async fn reprocess_conflict(&self, id: i64, audit: &Audit) -> Result<bool, StoreError> {
         let audit = audit.clone();
-        let mapping = self.mapping().clone();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let Some(mut conflict) = find(session, id, true).await? else { return Ok(false) };
-                if conflict.resolved_at.is_some() {
-                    return Ok(false);
-                }
+                let Some(mut conflict) = find_undecided(session, id).await? else { return Ok(false) };
                 // A message older than the purge cut-off would become a dead letter, so exempt this one.
                 cutoff::add_release(session, &conflict.consumer, &mut conflict.headers).await?;
                 // The consumer's guard and the id of a push recognize a deliberate second operation by this header.
                 conflict.headers.retain(|(name, _)| name != REPROCESSED_HEADER);
                 conflict.headers.push((REPROCESSED_HEADER.into(), "1".into()));
                 let parked = ParkedDraft::reprocessed(&conflict)?;
-                delete_marker(session, &mapping, &conflict).await?;
+                // A row that holds the message already would keep its own headers.
+                if let Some(id) = find_parked(session, &parked).await? {
+                    parking::delete(session, id).await?;
+                }
                 parking::insert(session, &parked).await?;
-                resolve(session, &conflict, "reprocessed", &audit, "conflict_reprocess").await
+                resolve(session, &conflict, REPROCESSING, &audit, "conflict_reprocess").await
             }
             .boxed()
         });
@@ -127,18 +125,21 @@ fn decode_conflict(row: &Row) -> Result<ConflictRecord, sqlx::Error> {
     })
 }
 
-async fn delete_marker(
-    session: &mut Session<'_>,
-    mapping: &MarkerMapping,
-    conflict: &ConflictRecord,
-) -> Result<(), UnitError> {
-    let text = Sql::new(session.dialect(), MARKER_DELETE, mapping.names(), &TableShape::default());
-    let delete = query(&text).set("consumer", &conflict.consumer).set("key", &conflict.business_key);
-    delete.execute(session).await?;
-    Ok(())
+/// Locks and reads a conflict, unless it is resolved, or its reprocessed message is still parked.
+async fn find_undecided(session: &mut Session<'_>, id: i64) -> Result<Option<ConflictRecord>, UnitError> {
+    let Some(conflict) = find(session, id, true).await? else { return Ok(None) };
+    let is_waiting = conflict.resolution.as_deref() == Some(REPROCESSING)
+        && find_parked(session, &ParkedDraft::reprocessed(&conflict)?).await?.is_some();
+    Ok((conflict.resolved_at.is_none() && !is_waiting).then_some(conflict))
 }
 
-/// Marks the conflict as resolved and writes the audit row. Returns false if it was resolved already.
+/// Returns the id of the row in which the message is parked.
+async fn find_parked(session: &mut Session<'_>, parked: &ParkedDraft) -> Result<Option<i64>, UnitError> {
+    let row = MessageRow { select: PARKED_FIND, consumer: &parked.consumer, identity: &parked.identity };
+    Ok(row.find(session).await?.map(|row| row.get("id")).transpose()?)
+}
+
+/// Records the decision and writes the audit row. Returns false if it was resolved already.
 async fn resolve(
     session: &mut Session<'_>,
     conflict: &ConflictRecord,
@@ -146,7 +147,8 @@ async fn resolve(
     audit: &Audit,
     action: &'static str,
 ) -> Result<bool, UnitError> {
-    let update = query(&session.own(CONFLICT_RESOLVE)).set("resolution", resolution).set("id", conflict.id);
+    let text = session.own_with_flags(CONFLICT_RESOLVE, [(Flag::UNRESOLVED, resolution == REPROCESSING)]);
+    let update = query(&text).set("resolution", resolution).set("id", conflict.id);
     if update.execute(session).await.map_err(with_migration_advice)? == 0 {
         return Ok(false);
     }

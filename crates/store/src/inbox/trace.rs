@@ -18,6 +18,7 @@ use crate::inbox::marker::PreparedInbox;
 use crate::inbox::message_row::read_envelope;
 use crate::operators::record::draft::comparison_digest;
 use crate::operators::record::draft::identity::{MessageIdentity, StoredMessages};
+use crate::operators::record::{REPROCESSED, REPROCESSING, SKIPPED};
 use crate::operators::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
 use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_FIND};
 
@@ -148,12 +149,15 @@ impl<D: Backend> Inbox<D> {
     }
 }
 
-/// Selects [`TracedDelivery::conflict`] from the conflicts of the operation's key. Reprocessing deletes a marker, so
+/// Selects [`TracedDelivery::conflict`] from the conflicts of the operation's key. Reprocessing replaces a marker, so
 /// only the conflict still shows that the earlier message was applied.
 fn conflict_of(operation: &Operation, conflicts: &[Conflict]) -> Option<TracedRecord> {
     let content = comparison_digest(operation);
     let own = conflicts.iter().find(|it| it.content_digest == content);
-    let replacing = conflicts.iter().find(|it| it.is_resolved_as("reprocessed") && it.has_met(operation));
+    // The marker is read after the conflicts, so a message that was still waiting may have replaced it.
+    let may_have_replaced =
+        |it: &&Conflict| it.is_resolved_as(REPROCESSED) || it.is_resolved_as(REPROCESSING);
+    let replacing = conflicts.iter().filter(may_have_replaced).find(|it| it.has_met(operation));
     match replacing {
         Some(other) if own.is_none_or(|own| own.is_resolved_as("kept")) => {
             Some(TracedRecord { resolution: Some(REPLACED.into()), ..other.record.clone() })
@@ -240,12 +244,15 @@ async fn find_records<T>(
 }
 
 fn read_conflict(row: &Row) -> Result<Conflict, sqlx::Error> {
+    let mut record = read_record(row)?;
+    // After a guard has skipped the reprocessed message, the operator must decide again.
+    record.resolution.take_if(|resolution| resolution == SKIPPED);
     Ok(Conflict {
         content_digest: row.get("content_digest")?,
         event_id: row.get("event_id")?,
         existing_event_id: row.get("existing_event_id")?,
         existing: row.get("existing")?,
-        record: read_record(row)?,
+        record,
     })
 }
 

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::declared::Statement;
+use consign_core::delivery::Message;
 use consign_core::event::NewEvent;
 use consign_core::guard::Progress;
 use consign_core::operation::Operation;
@@ -31,6 +32,7 @@ use crate::inbox::InboxState;
 use crate::inbox::handler_error;
 use crate::inbox::marker::PreparedInbox;
 use crate::inbox::progress::ProgressKeys;
+use crate::inbox::reprocessing;
 use crate::table::diagnostic::explain_unexpected_key;
 
 /// An open inbox transaction. Dropping it rolls back.
@@ -178,6 +180,23 @@ impl OpenInbox {
         })
     }
 
+    fn release_marker(
+        &mut self,
+        operation: Operation,
+        message: Message,
+    ) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async move {
+            let prepared = Arc::clone(&self.prepared);
+            let step = self.state.step(move |session| {
+                async move { reprocessing::release_marker(session, &prepared, &operation, &message).await }.boxed()
+            });
+            step.await
+                .map(drop)
+                .map_err(|error| self.state.classify(&error))
+                .map_err(|error| self.state.fail(error))
+        })
+    }
+
     fn lock_progress<'a>(
         &'a mut self,
         consumer: &'a str,
@@ -220,6 +239,10 @@ impl<D: Backend> InboxTransaction for Transaction<D> {
 
     async fn mark_all(&mut self, operations: &[&Operation]) -> Result<Mark, StoreError> {
         self.open.mark_all(operations).await
+    }
+
+    async fn release_marker(&mut self, operation: &Operation, message: &Message) -> Result<(), StoreError> {
+        self.open.release_marker(operation.clone(), message.clone()).await
     }
 
     async fn lock_progress(

@@ -18,6 +18,13 @@ pub(crate) mod draft;
 /// Payloads in a listing are truncated to this length. Reading a single record returns all stored bytes.
 pub const LIST_PAYLOAD_BYTES: usize = 1024;
 
+/// The resolution of a conflict whose message an operator has chosen to apply. The conflict is still unresolved.
+pub const REPROCESSING: &str = "reprocessing";
+/// The resolution of a conflict whose message a consumer has applied.
+pub const REPROCESSED: &str = "reprocessed";
+/// The resolution of a conflict whose reprocessed message a guard has skipped. The conflict is still unresolved.
+pub const SKIPPED: &str = "skipped";
+
 /// The actor and reason of an action, written to `consign_audit` in the action's transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Audit {
@@ -106,9 +113,9 @@ pub struct ConflictRecord {
     pub first_seen_at: String,
     /// When the message was last received.
     pub last_seen_at: String,
-    /// When an operator resolved the conflict.
+    /// When an operator kept the first message, or a consumer applied the reprocessed one.
     pub resolved_at: Option<String>,
-    /// The resolution: `kept` or `reprocessed`.
+    /// The resolution: `kept`, [`REPROCESSING`], [`REPROCESSED`] or [`SKIPPED`].
     pub resolution: Option<String>,
 }
 

@@ -15,6 +15,8 @@ on_both! {
 }
 super::on_sqlite! {
     resolving_an_unknown_conflict_fails_and_changes_nothing
+    a_failing_reprocessed_message_does_not_let_the_first_apply_again
+    a_consumer_that_stops_on_a_conflict_applies_it_after_a_restart
 }
 
 /// Creates a conflict: order 1 is applied with 100 points, and then arrives again with 999.
@@ -122,6 +124,43 @@ async fn a_reprocessed_conflict_is_applied_by_the_running_consumer_on_top_of_the
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 2).await;
     assert_eq!(deployment.points(7).await, 1099);
     drain(everything).await;
+}
+
+async fn a_failing_reprocessed_message_does_not_let_the_first_apply_again(deployment: Deployment) {
+    let config = &deployment.config;
+    let everything = Child::monitored("run", config, &[]);
+    deployment.insert_payment("e-1", 1, 7, 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
+    // User 55 has no account.
+    deployment.insert_payment("e-2", 1, 55, 999).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 1).await;
+    run_command(&["conflicts", "resolve", "1", "--reprocess"], config).assert_success();
+    let failed = "SELECT COUNT(*) FROM consign_parked_delivery WHERE reason <> 'REQUEUED'";
+    deployment.until(WAIT_LIMIT, failed, 1).await;
+
+    deployment.insert_payment("e-1-again", 1, 7, 100).await;
+
+    everything.until_deliveries_at_least("duplicate", 1).await;
+    assert_eq!(deployment.points(7).await, 100);
+    run_command(&["conflicts", "show", "1"], config)
+        .assert_stdout(0, &["unresolved: reprocessing", "not applied yet"]);
+    run_command(&["trace", "e-1"], config).unwrapped().assert_stdout(0, &["done, applied by points-award"]);
+    assert_eq!(run_command(&["trace", "e-2"], config).code, 3);
+}
+
+async fn a_consumer_that_stops_on_a_conflict_applies_it_after_a_restart(deployment: Deployment) {
+    let config = &deployment.config;
+    deployment.replace_in_config("attempts_max = 2", "on_conflict = 'stop'");
+    let mut stopping = conflict(&deployment).await;
+    stopping.wait(WAIT_LIMIT).await;
+
+    run_command(&["conflicts", "resolve", "1", "--reprocess"], config).assert_success();
+    run_command(&["conflicts", "resolve", "1", "--keep"], config).assert_stderr(1, &["is being reprocessed"]);
+    let restarted = Child::monitored("run", config, &[]);
+
+    restarted.until_deliveries_at_least("duplicate", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 1099).await;
+    drain(restarted).await;
 }
 
 async fn a_truncated_message_cannot_be_reprocessed(deployment: Deployment) {

@@ -14,6 +14,7 @@ super::on_postgres! {
 }
 super::on_sqlite! {
     a_reprocessed_version_never_overwrites_a_newer_one
+    a_reprocessed_message_with_the_same_key_and_version_is_applied
     a_duplicate_whose_marker_was_purged_is_no_reused_version
 }
 
@@ -131,7 +132,23 @@ async fn a_reprocessed_version_never_overwrites_a_newer_one(deployment: Deployme
     reprocess(&deployment).await;
 
     program.until_lines(WAIT_LIMIT, &["WARN", "skipped a reprocessed conflict"], 1).await;
-    assert_eq!(deployment.number(EFFECTS).await, 101);
+    assert_eq!([deployment.number(EFFECTS).await, deployment.number(CONFLICTS).await], [101, 1]);
+    run_command(&["conflicts", "show", "1"], &deployment.config)
+        .assert_stdout(0, &["unresolved: skipped", "was not applied"]);
+    run_trace(&["cancelled"], &deployment.config).assert_stdout(3, &["a conflict", "conflicts show"]);
+}
+
+async fn a_reprocessed_message_with_the_same_key_and_version_is_applied(deployment: Deployment) {
+    let _program = start_at_version_2(&deployment, guard_of_guide()).await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    deployment.run("DELETE FROM outbox_event").await;
+    insert_version(&deployment, "paid", 2, 10).await;
+    deployment.until(WAIT_LIMIT, CONFLICTS, 1).await;
+
+    reprocess(&deployment).await;
+
+    deployment.until(WAIT_LIMIT, EFFECTS, 11).await;
+    assert_eq!(deployment.number(CONFLICTS).await, 0);
 }
 
 async fn a_duplicate_whose_marker_was_purged_is_no_reused_version(deployment: Deployment) {

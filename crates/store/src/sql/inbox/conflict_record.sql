@@ -1,7 +1,7 @@
 -- Purpose: records a conflict: a known business key with different content. A duplicate increments the count.
 -- Locks: the row.
 -- Why: the key includes the content digest, so the upsert matches only true duplicates. A duplicate reopens a resolved
---   conflict and replaces the stored message.
+--   conflict and replaces the stored message. It does not undo an operator's concurrent decision to reprocess the conflict.
 INSERT INTO "consign_conflict" (
     "consumer_name",
     "business_key",
@@ -41,4 +41,4 @@ VALUES (
     "existing_payload" = COALESCE(@new("existing_payload"), @old("consign_conflict", "existing_payload")),
     "existing_payload_bytes" = COALESCE(@new("existing_payload_bytes"), @old("consign_conflict", "existing_payload_bytes")),
     "resolved_at" = NULL,
-    "resolution" = NULL;
+    "resolution" = CASE WHEN @old("consign_conflict", "resolution") = 'reprocessing' THEN 'reprocessing' END;

@@ -1,4 +1,4 @@
--- Purpose: deletes a marker, so that its key can be applied: after a conflict, or after a push that never succeeded.
+-- Purpose: deletes a marker, to replace it with that of a reprocessed conflict, or after a push that never succeeded.
 -- Locks: the row.
 -- Index: primary key.
 DELETE FROM "consumed_operation"

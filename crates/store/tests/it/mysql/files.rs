@@ -26,6 +26,7 @@ const INDEXED: [(&str, &str); 9] = [
     (
         "PRIMARY",
         "attempt_inline attempt_page attempt_purge audit_select claim_mark claim_read conflict_find cutoff_select \
+         conflict_replace_existing conflict_reprocessed conflict_reprocessing \
          cutoff_future cutoff_poll push_release_select \
          dead_delivery_find dead_event_find dead_event_requeue discrepancy_forget discrepancy_select event_discard \
          event_payload event_prefix event_replay event_skip \

@@ -1,15 +1,17 @@
 //! Conflicts: deliveries whose content differs from the operation already applied under their business key.
 
-use consign_core::event::EventId;
+use consign_core::delivery::{Delivery, Message};
+use consign_core::event::{EventId, REPROCESSED_HEADER};
+use consign_core::inbox::{Handler, HandlerError, Processed};
 use consign_core::operation::Operation;
-use consign_core::ports::{InboxStore, ParkReason, StoreError};
+use consign_core::ports::{InboxStore, InboxTransaction, ParkReason, StoreError};
 use consign_store::Inbox;
 use consign_store::mapping::OutboxMapping;
 use consign_store::record::{ConflictFilter, LIST_PAYLOAD_BYTES};
 
 use super::{ada, audits, message};
 use crate::deliveries::mark;
-use crate::operation::{self, of_event};
+use crate::operation::{self, NoReceipt, of_event};
 use crate::operators::parked::only_due;
 use crate::site::{Place, Site};
 
@@ -18,7 +20,14 @@ on_every_database!(
     a_conflict_is_shown_without_the_existing_payload_if_the_outbox_is_elsewhere,
     conflicts_are_filtered,
     a_kept_conflict_stays_resolved_until_it_recurs,
-    a_reprocessed_conflict_is_delivered_and_applied,
+    a_reprocessed_conflict_is_parked_and_its_key_keeps_the_marker,
+    the_first_marker_outlasts_a_failure_of_the_reprocessed_message,
+    a_reprocessed_message_replaces_a_marker_only_once,
+    the_header_alone_replaces_no_marker,
+    another_copy_of_a_reprocessed_message_is_a_duplicate,
+    a_reprocessed_message_that_a_guard_skips_leaves_its_conflict_unresolved,
+    a_conflict_can_be_decided_again_once_its_message_is_no_longer_parked,
+    a_callers_own_transaction_replaces_the_marker_of_a_reprocessed_conflict,
     two_operators_reprocess_a_conflict_only_once,
     an_action_that_cannot_be_audited_does_nothing,
 );
@@ -116,15 +125,14 @@ async fn a_kept_conflict_stays_resolved_until_it_recurs(place: Place) {
     assert_eq!(audits(&site).await, ["ada|conflict_keep|conflict 1: points-award order:1|ticket 7"]);
 }
 
-/// Reprocessing deletes the marker and parks the conflicting message, due immediately.
-async fn a_reprocessed_conflict_is_delivered_and_applied(place: Place) {
+async fn a_reprocessed_conflict_is_parked_and_its_key_keeps_the_marker(place: Place) {
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
     conflict(&inbox, vec![1, 2]).await;
 
     assert_eq!(inbox.reprocess_conflict(1, &ada()).await, Ok(true));
 
-    assert_eq!(inbox.marker(&paid("order:1", "event-2", 250)).await, Ok(None));
+    assert_eq!(marked_event(&inbox).await, "event-1");
     let due = only_due(&inbox).await;
     assert_eq!((due.reason, due.message.delivery_count), (ParkReason::Requeued, 1));
     assert_eq!((due.message.id.as_deref(), &due.message.body[..]), (Some("event-2"), &[1_u8, 2][..]));
@@ -132,12 +140,163 @@ async fn a_reprocessed_conflict_is_delivered_and_applied(place: Place) {
         (due.message.headers.clone(), due.message.source.as_str()),
         (vec![("a".into(), "b".into()), ("consign-reprocessed".into(), "1".into())], "points")
     );
-    let resolved = inbox.conflict(1).await.unwrap().unwrap();
-    assert_eq!(resolved.resolution.as_deref(), Some("reprocessed"));
+    assert_eq!(state(&inbox, 1).await, "reprocessing, unresolved");
     assert_eq!(audits(&site).await.len(), 1);
 }
 
-/// The second operator must not delete the marker that the reprocessed message has written since.
+/// A handler that succeeds or fails.
+struct Succeeds(bool);
+
+impl<Tx: InboxTransaction> Handler<Tx> for Succeeds {
+    async fn apply(&self, _: &mut Tx, _: &Operation, _: &Message) -> Result<(), HandlerError> {
+        if self.0 { Ok(()) } else { Err(HandlerError::Refused("no such account".into())) }
+    }
+}
+
+fn original(operation: &Operation) -> Message {
+    message(operation.event_id.as_ref().unwrap().as_str(), vec![1])
+}
+
+fn reprocessed(operation: &Operation) -> Message {
+    let mut message = original(operation);
+    message.headers.push((REPROCESSED_HEADER.into(), "1".into()));
+    message
+}
+
+/// Delivers the operation in the message that `as_message` builds. Returns `None` if it fails.
+async fn deliver(
+    inbox: &Inbox,
+    operation: &Operation,
+    as_message: fn(&Operation) -> Message,
+    handler: Succeeds,
+) -> Option<Processed> {
+    let delivery = Delivery { message: as_message(operation), receipt: NoReceipt };
+    let consumer = consign_core::inbox::Inbox::new(inbox.clone());
+    Box::pin(consumer.process(delivery, operation, &handler)).await.ok().map(|committed| committed.processed)
+}
+
+async fn marked_event(inbox: &Inbox) -> String {
+    inbox.marker(&paid("order:1", "any", 0)).await.unwrap().expect("the key has a marker").event_id.unwrap()
+}
+
+async fn state(inbox: &Inbox, id: i64) -> String {
+    let conflict = inbox.conflict(id).await.unwrap().unwrap();
+    let resolved = if conflict.resolved_at.is_some() { "resolved" } else { "unresolved" };
+    format!("{}, {resolved}", conflict.resolution.as_deref().unwrap_or("none"))
+}
+
+/// Makes a conflict and reprocesses it. Returns the applied and the conflicting operation.
+async fn start_reprocessing(inbox: &Inbox) -> [Operation; 2] {
+    conflict(inbox, vec![1]).await;
+    assert_eq!(inbox.reprocess_conflict(1, &ada()).await, Ok(true));
+    [paid("order:1", "event-1", 100), paid("order:1", "event-2", 250)]
+}
+
+async fn the_first_marker_outlasts_a_failure_of_the_reprocessed_message(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    let [first, second] = start_reprocessing(&inbox).await;
+
+    assert_eq!(deliver(&inbox, &second, reprocessed, Succeeds(false)).await, None);
+
+    assert_eq!(deliver(&inbox, &first, original, Succeeds(true)).await, Some(Processed::Duplicate));
+    assert_eq!(state(&inbox, 1).await, "reprocessing, unresolved");
+    assert_eq!(deliver(&inbox, &second, reprocessed, Succeeds(true)).await, Some(Processed::Applied));
+    assert_eq!([marked_event(&inbox).await, state(&inbox, 1).await], ["event-2", "reprocessed, resolved"]);
+}
+
+async fn a_reprocessed_message_replaces_a_marker_only_once(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    let [_, second] = start_reprocessing(&inbox).await;
+    let third = paid("order:1", "event-3", 555);
+    assert_eq!(deliver(&inbox, &third, original, Succeeds(true)).await, Some(Processed::Conflict));
+    assert_eq!(inbox.reprocess_conflict(2, &ada()).await, Ok(true));
+
+    let apply = || deliver(&inbox, &second, reprocessed, Succeeds(true));
+    let (one, other) = tokio::join!(apply(), apply());
+    assert_eq!([one.min(other), one.max(other)], [Some(Processed::Applied), Some(Processed::Duplicate)]);
+    let waiting = inbox.conflict(2).await.unwrap().unwrap();
+    assert_eq!((waiting.existing_event_id.as_deref(), &*waiting.existing), (Some("event-2"), "amount=250"));
+    assert_eq!(deliver(&inbox, &third, reprocessed, Succeeds(true)).await, Some(Processed::Applied));
+
+    // The consumer has crashed before it deleted the parked message.
+    assert_eq!(apply().await, Some(Processed::Conflict));
+    assert_eq!(marked_event(&inbox).await, "event-3");
+}
+
+async fn the_header_alone_replaces_no_marker(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    start_reprocessing(&inbox).await;
+
+    let other = deliver(&inbox, &paid("order:1", "event-2", 555), reprocessed, Succeeds(true)).await;
+
+    assert_eq!((other, &*marked_event(&inbox).await), (Some(Processed::Conflict), "event-1"));
+}
+
+async fn another_copy_of_a_reprocessed_message_is_a_duplicate(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    let [_, second] = start_reprocessing(&inbox).await;
+
+    assert_eq!(deliver(&inbox, &second, original, Succeeds(true)).await, Some(Processed::Duplicate));
+    // A consumer that has missed the decision records the conflict again.
+    conflict(&inbox, vec![1]).await;
+
+    assert_eq!(deliver(&inbox, &second, reprocessed, Succeeds(true)).await, Some(Processed::Applied));
+}
+
+async fn a_reprocessed_message_that_a_guard_skips_leaves_its_conflict_unresolved(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    let version = |version, operation| Operation { guard: operation::step("", version).guard, ..operation };
+    let second = version(1, paid("order:1", "event-2", 250));
+    for operation in
+        [&version(1, paid("order:1", "event-1", 100)), &second, &version(2, paid("next", "event-3", 1))]
+    {
+        deliver(&inbox, operation, original, Succeeds(true)).await.unwrap();
+    }
+    assert_eq!(inbox.reprocess_conflict(1, &ada()).await, Ok(true));
+
+    assert_eq!(deliver(&inbox, &second, reprocessed, Succeeds(true)).await, Some(Processed::Stale));
+
+    assert_eq!([marked_event(&inbox).await, state(&inbox, 1).await], ["event-1", "skipped, unresolved"]);
+    assert_eq!(inbox.keep_conflict(1, &ada()).await, Ok(true));
+}
+
+async fn a_conflict_can_be_decided_again_once_its_message_is_no_longer_parked(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    start_reprocessing(&inbox).await;
+    assert_eq!(inbox.keep_conflict(1, &ada()).await, Ok(false));
+
+    site.run("DELETE FROM consign_parked_delivery").await;
+    assert_eq!(inbox.reprocess_conflict(1, &ada()).await, Ok(true));
+    site.run("DELETE FROM consign_parked_delivery").await;
+    assert_eq!(inbox.keep_conflict(1, &ada()).await, Ok(true));
+
+    assert_eq!([marked_event(&inbox).await, state(&inbox, 1).await], ["event-1", "kept, resolved"]);
+}
+
+async fn a_callers_own_transaction_replaces_the_marker_of_a_reprocessed_conflict(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    let [_, second] = start_reprocessing(&inbox).await;
+
+    for (commits, marked) in [(false, "event-1"), (true, "event-2")] {
+        let mut tx = site.begin().await;
+        assert_eq!(tx.apply(&site, &second).await, Ok(Processed::Applied));
+        if commits {
+            tx.commit().await
+        } else {
+            tx.release().await
+        }
+        assert_eq!(marked_event(&inbox).await, marked);
+    }
+    assert_eq!(state(&inbox, 1).await, "reprocessed, resolved");
+}
+
 async fn two_operators_reprocess_a_conflict_only_once(place: Place) {
     let site = Site::migrated(place).await;
     let inboxes = [site.inbox().await, site.inbox().await, site.inbox().await, site.inbox().await];

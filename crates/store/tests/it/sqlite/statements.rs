@@ -24,7 +24,10 @@ const MIGRATED: [(&str, &[&str]); 9] = [
     ("parked_look", &["consign_parked_due", "consign_parked_step", "sqlite_autoindex_consign_progress_1"]),
     ("parked_look", &["!SCAN consign_parked_delivery"]),
     ("attempt_find", &["SEARCH", "consign_attempt_event"]),
-    ("conflict_find", &["SEARCH", "sqlite_autoindex_consign_conflict_1"]),
+    (
+        "conflict_find conflict_replace_existing conflict_reprocessed conflict_reprocessing",
+        &["SEARCH", "sqlite_autoindex_consign_conflict_1"],
+    ),
     ("dead_delivery_find", &["SEARCH", "sqlite_autoindex_consign_dead_delivery_1"]),
     ("parked_find", &["SEARCH", "sqlite_autoindex_consign_parked_delivery_1"]),
     ("event_search", &["SEARCH", "idx_pending"]),
