@@ -6,6 +6,7 @@
 //! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
 //!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff. `push_replay` lets
 //!   a replay reach push handlers, and `waiting_pushes` selects and skips the pushes of a consumer.
+//!   [`conflicts`] works out what was applied under a conflict's key.
 //! - Consumers: [`push`] counts pushed messages, and [`external`] reads their queues and dead-letter queues.
 //!   `changes` notices a renamed consumer, a changed key, and a route that takes events from a queue.
 //!   `derived_ids` matches the records that have RocketMQ's message id.
@@ -17,6 +18,7 @@
 
 pub mod age;
 pub mod changes;
+pub mod conflicts;
 pub mod dead;
 pub mod dead_topic;
 mod derived_ids;

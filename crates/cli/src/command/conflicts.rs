@@ -7,6 +7,7 @@ use anyhow::{Context, bail};
 use consign_config::parts;
 use consign_config::{Config, ConfigArguments};
 use consign_core::finding::counted;
+use consign_operations::conflicts::{self, ComparedValue};
 use consign_operations::lookup_errors::of_half;
 use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::{self, Decisions, Exit, Form, Payload, Table};
@@ -38,7 +39,7 @@ pub struct Arguments {
 enum ConflictsAction {
     /// List conflicts, newest first.
     List(List),
-    /// Show one conflict with both payloads.
+    /// Show one conflict: the received message, and what is known about the applied one.
     Show {
         /// The conflict id, as shown by `consign conflicts list`.
         #[arg(value_name = "ID")]
@@ -182,7 +183,7 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
             let seen = [&*conflict.first_seen_at, &*conflict.last_seen_at];
             let times =
                 LocalTimes::read(&store.home, seen.into_iter().chain(conflict.resolved_at.as_deref())).await;
-            output::print(format_conflict(&conflict, &times))?;
+            output::print(format_conflict(config, &conflict, &times))?;
         }
     }
     Ok(Exit::Fine)
@@ -263,7 +264,7 @@ fn summary_json(conflict: &ConflictRecord) -> Map<String, Value> {
         "message_type": conflict.message_type,
         "source": conflict.source,
         "payload_bytes": conflict.payload_bytes,
-        "existing_payload_bytes": conflict.existing_payload_bytes,
+        "existing_payload_bytes": applied_bytes(conflict),
         "count": conflict.count,
         "first_seen_at": conflict.first_seen_at,
         "last_seen_at": conflict.last_seen_at,
@@ -295,13 +296,15 @@ fn received_payload(conflict: &ConflictRecord) -> Payload<'_> {
 }
 
 fn applied_payload(conflict: &ConflictRecord) -> Option<Payload<'_>> {
-    let kept = conflict.existing_payload.as_ref()?;
-    let length = u64::try_from(kept.len()).unwrap_or(u64::MAX);
-    Some(Payload::new(kept, conflict.existing_payload_bytes.unwrap_or(length)))
+    conflicts::applied_payload(conflict).map(|whole| Payload::new(whole, whole.len() as u64))
+}
+
+fn applied_bytes(conflict: &ConflictRecord) -> Option<u64> {
+    conflicts::applied_payload(conflict).map(|whole| whole.len() as u64)
 }
 
 /// Formats a conflict for `show`: shared fields, both versions side by side, then both payloads.
-fn format_conflict(conflict: &ConflictRecord, times: &LocalTimes) -> String {
+fn format_conflict(config: &Config, conflict: &ConflictRecord, times: &LocalTimes) -> String {
     let or_none = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".into());
     let mut common = Table::new(["CONFLICT", &conflict.id.to_string()]);
     let resolution = match (&conflict.resolution, &conflict.resolved_at) {
@@ -328,10 +331,17 @@ fn format_conflict(conflict: &ConflictRecord, times: &LocalTimes) -> String {
     sides
         .row(["event id", &or_none(&conflict.event_id), &or_none(&conflict.existing_event_id)])
         .row(["comparison", &conflict.comparison, &conflict.existing])
-        .row(["payload", &bytes(Some(conflict.payload_bytes)), &bytes(conflict.existing_payload_bytes)]);
+        .row(["payload", &bytes(Some(conflict.payload_bytes)), &bytes(applied_bytes(conflict))]);
+    // A fingerprint means nothing to a reader, so add the values that it covers.
+    let joined = |values: Vec<ComparedValue<'_>>| conflicts::join_values(&values);
+    let received = conflicts::received_values(config, conflict).map(joined);
+    if let Some(received) = received.filter(|received| *received != conflict.comparison) {
+        let applied = conflicts::applied_values(config, conflict).map_or_else(|| "not known".into(), joined);
+        sides.row(["values", &received, &applied]);
+    }
 
     let existing = applied_payload(conflict).map_or_else(
-        || "    (unknown: the applied event is not in any outbox of this database)\n".into(),
+        || "    (not known: no stored payload is proved by the marker's fingerprint)\n".into(),
         Payload::lines,
     );
     let hint = match (conflict.resolution.as_deref(), can_reprocess(conflict)) {

@@ -6,7 +6,9 @@
 use std::collections::BTreeSet;
 
 use consign_core::json::Json;
+use consign_operations::conflicts;
 use consign_operations::lookup_errors::of_half;
+use consign_operations::trace::Contents;
 use consign_store::operators::local_time::LocalTimes;
 use consign_store::record::{ConflictFilter, ConflictRecord, REPROCESSING, SKIPPED};
 use hyper::StatusCode;
@@ -29,8 +31,8 @@ pub async fn list(visit: &Visit<'_>) -> PageResult {
         [
             html! { a href=(conflict_link(visit, conflict.id)) { (text(conflict.business_key.as_str())) } },
             text(conflict.consumer.as_str()),
-            text(visit.contents().of(&conflict.existing)),
-            text(visit.contents().of(&conflict.comparison)),
+            render_compared(visit, conflict, &conflict.existing),
+            render_compared(visit, conflict, &conflict.comparison),
             local_date(&times, conflict.last_seen_at.as_str()),
         ]
     });
@@ -53,8 +55,6 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     let stored = [&*conflict.last_seen_at, conflict.resolved_at.as_deref().unwrap_or_default()];
     let times = LocalTimes::read(&store.home, stored).await;
 
-    // Compared values are hidden from users who may not see payloads.
-    let compared = |content| text(visit.contents().of(content));
     let facts = [
         [
             text(visit.say("Event", "事件")),
@@ -63,8 +63,8 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         ],
         [
             text(visit.say("Compared values", "比较内容")),
-            compared(&conflict.existing),
-            compared(&conflict.comparison),
+            render_compared(visit, &conflict, &conflict.existing),
+            render_compared(visit, &conflict, &conflict.comparison),
         ],
     ];
     let buttons = [
@@ -106,29 +106,65 @@ fn render_reprocessing(visit: &Visit<'_>, conflict: &ConflictRecord) -> Markup {
     }
 }
 
-/// Compares two JSON payloads field by field and marks the differences. Other payloads are shown whole.
+/// Renders one side's compared values. If the config does not tell which fields they come from, `redact` masks them all.
+fn render_compared(visit: &Visit<'_>, conflict: &ConflictRecord, stored: &str) -> Markup {
+    let values = match visit.contents() {
+        Contents::Shown => None,
+        Contents::Hidden => conflicts::split_values(visit.config, conflict, stored),
+    };
+    match values.and_then(|values| payload::masked_values(visit, values)) {
+        Some(masked) => text(conflicts::join_values(&masked).as_str()),
+        None => text(visit.contents().of(stored)),
+    }
+}
+
+/// Lists the values that the consumer compares, and marks the differences.
+fn compare_values(visit: &Visit<'_>, conflict: &ConflictRecord) -> Option<Vec<[Markup; 3]>> {
+    let received = payload::masked_values(visit, conflicts::received_values(visit.config, conflict)?)?;
+    let applied = conflicts::applied_values(visit.config, conflict);
+    let applied = applied.and_then(|values| payload::masked_values(visit, values)).unwrap_or_default();
+
+    let rows = received.iter().map(|received| {
+        let name = text(received.name);
+        let Some(applied) = applied.iter().find(|applied| applied.name == received.name) else {
+            return [name, render_unknown(visit), text(&*received.text)];
+        };
+        let is_equal = applied.text == received.text;
+        [name, render_value(Some(&applied.text), is_equal), render_value(Some(&received.text), is_equal)]
+    });
+    Some(rows.collect())
+}
+
+fn render_value(value: Option<&str>, is_equal: bool) -> Markup {
+    html! { @if is_equal { (text(value)) } @else { mark { "≠ " (text(value)) } } }
+}
+
+fn render_unknown(visit: &Visit<'_>) -> Markup {
+    html! { span.quiet { (visit.say("not known", "未知")) } }
+}
+
+/// Compares two JSON payloads field by field and marks the differences. Other payloads are shown whole, below the
+/// compared values.
 fn compare_payloads(visit: &Visit<'_>, conflict: &ConflictRecord) -> Vec<[Markup; 3]> {
-    let applied = conflict.existing_payload.as_ref();
+    let applied = conflicts::applied_payload(conflict);
     let Some((applied, received)) = applied
-        .and_then(|kept| payload::masked_fields(visit, kept))
+        .and_then(|whole| payload::masked_fields(visit, whole))
         .zip(payload::masked_fields(visit, &conflict.payload))
     else {
-        let applied = applied.map(|kept| {
-            payload::render_body(visit, kept, conflict.existing_payload_bytes.unwrap_or_default())
-        });
-        let applied = applied.unwrap_or_else(|| text(visit.say("unknown", "未知")));
-        return vec![[
+        let applied = applied.map(|whole| payload::render_body(visit, whole, whole.len() as u64));
+        let mut rows = compare_values(visit, conflict).unwrap_or_default();
+        rows.push([
             text(visit.say("Payload", "消息体")),
-            applied,
+            applied.unwrap_or_else(|| render_unknown(visit)),
             payload::render_body(visit, &conflict.payload, conflict.payload_bytes),
-        ]];
+        ]);
+        return rows;
     };
     let field_names: BTreeSet<&String> = applied.keys().chain(received.keys()).collect();
     let rows = field_names.into_iter().map(|name| {
         let values = [&applied, &received].map(|members| members.get(name).copied());
         let [one, other] = values.map(|value| value.map(|value| Json::parse(value.as_bytes()).ok()));
-        let [applied, received] = values
-            .map(|value| html! { @if one == other { (text(value)) } @else { mark { "≠ " (text(value)) } } });
+        let [applied, received] = values.map(|value| render_value(value, one == other));
         [text(name.as_str()), applied, received]
     });
     rows.collect()

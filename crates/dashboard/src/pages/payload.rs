@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use consign_core::json::unmarked;
+use consign_operations::conflicts::ComparedValue;
 use consign_operations::output::Payload;
 use maud::{Markup, html};
 use serde_json::value::RawValue;
@@ -112,6 +113,27 @@ fn copy_rest_of_string(characters: &mut std::str::Chars<'_>, to: &mut String) {
 /// Returns the masked fields, or `None` if the user may not see payloads or the payload cannot be parsed.
 pub fn masked_fields<'p>(visit: &Visit<'_>, payload: &'p [u8]) -> Option<Members<'p>> {
     flatten(payload, &visit.site.gate.settings.redact).filter(|_| visit.sees_payloads())
+}
+
+/// Masks the compared values that come from a redacted field. Returns `None` if the user may not see payloads.
+pub fn masked_values<'c>(
+    visit: &Visit<'_>,
+    mut values: Vec<ComparedValue<'c>>,
+) -> Option<Vec<ComparedValue<'c>>> {
+    let redact = &visit.site.gate.settings.redact;
+    let is_redacted =
+        |name: &str| redact.contains(&name.replace("~1", "/").replace("~0", "~").to_lowercase());
+    for value in &mut values {
+        let has_redacted_source = match value.pointer {
+            // A whole payload may be encoded, so that no field can be found in it.
+            Some("") => !redact.is_empty(),
+            Some(pointer) => pointer.split('/').any(is_redacted),
+            None => false,
+        };
+        value.text =
+            if has_redacted_source { MASK } else { mask_value(value.name, &value.text, redact) }.to_owned();
+    }
+    visit.sees_payloads().then_some(values)
 }
 
 /// Lists the leaves of a JSON payload, and masks the fields that `redact` names. For example, `{"a":[1]}` gives

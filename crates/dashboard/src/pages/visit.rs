@@ -186,7 +186,8 @@ impl<'v> Visit<'v> {
     }
 
     /// Returns whether to show the business values that markers and conflicts store for comparison. They are hidden
-    /// if any field is redacted, since a column name does not reveal which field its value came from.
+    /// if any field is redacted, since a column name does not reveal which field its value came from. Only the pages of
+    /// conflicts look that up in the config.
     pub fn contents(&self) -> Contents {
         if self.sees_payloads() && self.site.gate.settings.redact.is_empty() {
             Contents::Shown

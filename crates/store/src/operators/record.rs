@@ -103,9 +103,10 @@ pub struct ConflictRecord {
     pub payload: Bytes,
     /// The full length of the body.
     pub payload_bytes: u64,
-    /// The applied event's payload, truncated to 64 KiB, if its outbox was in the same database.
+    /// The payload that an outbox in the same database had under the applied event's id, truncated to 64 KiB. The row
+    /// may have changed since it was applied, so check it against `existing` before showing it.
     pub existing_payload: Option<Bytes>,
-    /// The full length of the applied payload.
+    /// The full length of that payload.
     pub existing_payload_bytes: Option<u64>,
     /// Number of times that the message was received.
     pub count: u64,

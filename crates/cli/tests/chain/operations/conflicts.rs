@@ -4,7 +4,9 @@ use super::on_both;
 use super::reconcile::lines;
 use crate::harness::child::{DEBUG_LOG, drain};
 use crate::harness::command::{run_command, run_json};
-use crate::harness::{Child, Deployment, WAIT_LIMIT};
+use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
+use crate::metrics::LISTEN;
+use crate::web::Client;
 
 on_both! {
     a_conflict_is_listed_shown_and_kept_and_opens_again_with_the_same_content
@@ -17,6 +19,8 @@ super::on_sqlite! {
     resolving_an_unknown_conflict_fails_and_changes_nothing
     a_failing_reprocessed_message_does_not_let_the_first_apply_again
     a_consumer_that_stops_on_a_conflict_applies_it_after_a_restart
+    an_open_conflict_shows_the_message_that_was_applied_last
+    redact_masks_only_the_compared_values_of_its_fields
 }
 
 /// Creates a conflict: order 1 is applied with 100 points, and then arrives again with 999.
@@ -54,10 +58,8 @@ async fn a_conflict_is_listed_shown_and_kept_and_opens_again_with_the_same_conte
     let shown = run_json(&["conflicts", "show", &id], &deployment.config, 0)["conflict"].clone();
     let payload: serde_json::Value =
         serde_json::from_str(shown["payload"]["content"].as_str().unwrap()).unwrap();
-    let existing = shown["existing_payload"]["content"].as_str();
-    let existing: serde_json::Value =
-        serde_json::from_str(existing.expect("the outbox has the first event")).unwrap();
-    assert_eq!((&payload["amount"], &existing["amount"]), (&999.into(), &100.into()));
+    assert_eq!(payload["amount"], 999);
+    assert!(shown["existing_payload"].is_null(), "compared columns do not prove a whole payload: {shown}");
     assert_eq!(shown["reprocessable"], true);
     let plain = run_command(&["conflicts", "show", &id], &deployment.config).stdout;
     let sides = plain.lines().find(|line| line.starts_with("comparison")).unwrap();
@@ -161,6 +163,34 @@ async fn a_consumer_that_stops_on_a_conflict_applies_it_after_a_restart(deployme
     restarted.until_deliveries_at_least("duplicate", 1).await;
     deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 1099).await;
     drain(restarted).await;
+}
+
+async fn an_open_conflict_shows_the_message_that_was_applied_last(deployment: Deployment) {
+    deployment.append_config(LISTEN);
+    let everything = conflict(&deployment).await;
+    deployment.insert_payment("e-3", 1, 7, 555).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 2).await;
+
+    run_command(&["conflicts", "resolve", "1", "--reprocess"], &deployment.config).assert_success();
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 1099).await;
+
+    let shown = run_json(&["conflicts", "show", "2"], &deployment.config, 0)["conflict"].clone();
+    assert_eq!([&shown["existing_event_id"], &shown["existing"]], ["e-2", "user_id=7, amount=999"]);
+    let page = Client::of(&everything).await.get("/conflict/2").await.body;
+    assert_contains(&page, &["≠ 999", "≠ 555"]);
+}
+
+async fn redact_masks_only_the_compared_values_of_its_fields(deployment: Deployment) {
+    // The column of the field `userId` is `user_id`.
+    deployment.append_config(&format!("{LISTEN}redact = ['userId']"));
+    let everything = conflict(&deployment).await;
+    let client = Client::of(&everything).await;
+
+    for path in ["/conflicts", "/conflict/1"] {
+        let page = client.get(path).await.body;
+        assert_contains(&page, &["user_id=***, amount=100", "user_id=***, amount=999"]);
+        assert!(!page.contains(">7<"), "{page}");
+    }
 }
 
 async fn a_truncated_message_cannot_be_reprocessed(deployment: Deployment) {

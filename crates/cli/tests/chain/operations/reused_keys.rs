@@ -3,8 +3,10 @@
 use crate::harness::child::DEBUG_LOG;
 use crate::harness::command::{run_command, run_trace, set_up};
 use crate::harness::config::base_config;
-use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::manual::blocks;
+use crate::metrics::LISTEN;
+use crate::web::Client;
 
 super::on_both! {
     a_reused_version_is_a_conflict_that_can_be_applied
@@ -161,4 +163,50 @@ async fn a_duplicate_whose_marker_was_purged_is_no_reused_version(deployment: De
 
     program.until_lines(WAIT_LIMIT, &["paid", "Stale"], 1).await;
     assert_eq!([deployment.number(EFFECTS).await, deployment.number(CONFLICTS).await], [1, 0]);
+}
+
+/// Applies `e-1` with the amount 100, and then runs `change` on the outbox, which makes a conflict with the amount 777.
+/// Returns the output of `conflicts show`, and the conflict's page.
+async fn show_conflict(keys: &str, change: &str) -> (String, String) {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let bindings = "bind.amount = { pointer = '/amount', type = 'integer' }";
+    deploy(&deployment, &format!("{keys}\n{bindings}\n{LISTEN}")).await;
+    let program = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.insert_event("e-1", "Paid", r#"{"amount":100,"note":"first"}"#).await;
+    deployment.until(WAIT_LIMIT, EFFECTS, 100).await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+
+    deployment.run(change).await;
+    deployment.until(WAIT_LIMIT, CONFLICTS, 1).await;
+
+    let shown = run_command(&["conflicts", "show", "1"], &deployment.config).stdout;
+    (shown, Client::of(&program).await.get("/conflict/1").await.body)
+}
+
+const BY_COLUMN: &str = "key = 'order'\ncompare = ['amount']";
+const BY_FINGERPRINT: &str = "key = 'order'\nfingerprint = ['amount']";
+const BY_CONTENT: &str = "key = '{event_id}'";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_edited_outbox_row_is_not_shown_as_the_applied_message() {
+    let edit = r#"UPDATE outbox_event SET payload = '{"amount":777}', status = 'NEW'"#;
+    for (keys, on_page) in [(BY_COLUMN, "≠ 100"), (BY_FINGERPRINT, "not known"), (BY_CONTENT, "not known")]
+    {
+        let (shown, page) = show_conflict(keys, edit).await;
+
+        assert_contains(&shown, &["applied payload:\n    (not known"]);
+        assert!(shown.lines().all(|line| line.matches("amount=777").count() < 2), "{shown}");
+        assert_contains(&page, &[on_page]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fingerprint_of_some_fields_proves_only_those() {
+    let second = r#"INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('e-2', 'Paid', '{"amount":777}')"#;
+
+    let (shown, page) = show_conflict(BY_FINGERPRINT, second).await;
+
+    assert_contains(&shown, &["amount=777", "amount=100", "(not known"]);
+    assert_contains(&page, &["≠ 100", "≠ 777"]);
+    assert!(!shown.contains("\"first\""), "{shown}");
 }
