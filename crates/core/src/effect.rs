@@ -96,7 +96,7 @@ impl Terms {
         };
         Some(format!(
             "may have been done at {} UTC, and {why}: ask the provider, then run `consign dead resolve ID \
-             --done REFERENCE` or `consign dead requeue ID --new-effect`",
+             --done REFERENCE`, or with --declined, or `consign dead requeue ID --new-effect`",
             earlier.at
         ))
     }

@@ -4,7 +4,7 @@
 //! executed twice (`doubled`) and no operator has resolved that. A *follow-up event* is an outbox event that
 //! consign writes to announce a call's result.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -157,15 +157,29 @@ pub fn follow_ups<'c>(config: &'c Config, destination: &str) -> Vec<&'c String> 
     find_provider(config, destination).map(success_event_types).unwrap_or_default()
 }
 
-/// Records an operator's finding that a dead event's call succeeded. `reference` is the provider's id for that
-/// execution. Returns the type of the follow-up event, if there is one.
+/// Like [`follow_ups`], for a call that the provider has declined.
+pub fn declined_follow_ups<'c>(config: &'c Config, destination: &str) -> Vec<&'c String> {
+    let declines = find_provider(config, destination).map(declines).unwrap_or_default();
+    declines.into_keys().collect()
+}
+
+/// What an operator has found in the provider's records.
+#[derive(Clone, Copy, Debug)]
+pub enum CallDecision<'r> {
+    /// The provider executed the call. `reference` is its id for that execution.
+    Done { reference: &'r str },
+    /// The provider received the call, and declined it.
+    Declined,
+}
+
+/// Records an operator's decision on a dead event's call, and returns the answer that is stored for it.
 pub async fn resolve(
     config: &Config,
     outbox: &Outbox,
     id: &EventId,
-    (reference, follow_up): (&str, Option<String>),
+    (decision, follow_up): (CallDecision<'_>, Option<String>),
     audit: &Audit,
-) -> anyhow::Result<Option<String>> {
+) -> anyhow::Result<Answer> {
     let traced = outbox
         .trace(id)
         .await?
@@ -176,32 +190,13 @@ pub async fn resolve(
         format!("the event goes to {destination}, which is not an HTTP provider: requeue or discard it")
     })?;
 
-    // Choose the follow-up event: the one that the operator named, or else the only one that means success.
-    let follow_up = match follow_up {
-        Some(named) => {
-            let known = options
-                .answers
-                .iter()
-                .map(|rule| &rule.event)
-                .chain(options.lookup.iter().map(|lookup| &lookup.event));
-            let known: Vec<&String> = known.flatten().collect();
-            ensure!(
-                known.contains(&&named),
-                "--event {named:?} is not a follow-up event of {destination}: use one of {known:?}"
-            );
-            Some(named)
-        }
-        None => match &success_event_types(options)[..] {
-            events @ [_, _, ..] => {
-                bail!("several follow-up events can mean success: give --event with one of {events:?}")
-            }
-            events => events.first().map(ToString::to_string),
+    let answer = match decision {
+        CallDecision::Done { reference } => Answer {
+            reference: Some(reference.into()),
+            follow_up: success_follow_up(options, &destination, follow_up)?,
+            ..Answer::bare(Verdict::Confirmed, LearntBy::Person)
         },
-    };
-    let answer = Answer {
-        reference: Some(reference.into()),
-        follow_up: follow_up.clone(),
-        ..Answer::bare(Verdict::Confirmed, LearntBy::Person)
+        CallDecision::Declined => declined_answer(options, &destination, follow_up.as_deref())?,
     };
 
     // A result under this id may belong to an earlier event. `effects_of` returns only this event's own.
@@ -212,15 +207,101 @@ pub async fn resolve(
          --new-effect`, or discard it"
     );
 
+    if matches!(decision, CallDecision::Declined) {
+        let doubt = records.doubts.get(id.as_str()).and_then(|record| record.doubt.as_ref());
+        let doubt = doubt.filter(|_| records.done(id.as_str()).is_none());
+        let doubt =
+            doubt.context("the call is not in doubt: run `consign trace` on the event to see its result")?;
+        ensure!(
+            doubt.heard.is_none(),
+            "the provider's response has arrived late: run `consign dead requeue ID`, which records it"
+        );
+    }
+
     let key = records.key(id);
     let harmless = options.second_copy == SecondCopy::Harmless;
-    let ending = Ending { event: Arc::new(event), destination, key, answer, conclusive: true, harmless };
+    let ending = Ending {
+        event: Arc::new(event),
+        destination,
+        key,
+        answer: answer.clone(),
+        conclusive: true,
+        harmless,
+    };
     ensure!(
         outbox.resolve_effect(ending, audit).await?,
         "the event is {}, but only a DEAD event can be resolved",
         traced.status
     );
-    Ok(follow_up)
+    Ok(answer)
+}
+
+/// Chooses the follow-up event of an executed call: the one that the operator named, or else the only one that means
+/// success.
+fn success_follow_up(
+    options: &Options,
+    destination: &DestinationName,
+    named: Option<String>,
+) -> anyhow::Result<Option<String>> {
+    let Some(named) = named else {
+        return match &success_event_types(options)[..] {
+            events @ [_, _, ..] => {
+                bail!("several follow-up events can mean success: give --event with one of {events:?}")
+            }
+            events => Ok(events.first().map(ToString::to_string)),
+        };
+    };
+    let of_rules = options.answers.iter().map(|rule| &rule.event);
+    let known: Vec<&String> =
+        of_rules.chain(options.lookup.iter().map(|lookup| &lookup.event)).flatten().collect();
+    ensure!(
+        known.contains(&&named),
+        "--event {named:?} is not a follow-up event of {destination}: use one of {known:?}"
+    );
+    Ok(Some(named))
+}
+
+/// Returns the answer that a relay would have stored if it had received the provider's refusal.
+fn declined_answer(
+    options: &Options,
+    destination: &DestinationName,
+    named: Option<&str>,
+) -> anyhow::Result<Answer> {
+    let declines = declines(options);
+    let events: Vec<&String> = declines.keys().copied().collect();
+    let chosen = if let Some(named) = named {
+        let found = declines.iter().find(|(event, _)| event.as_str() == named);
+        Some(found.with_context(|| {
+            format!("--event {named:?} is not a follow-up event of a call that {destination} declines: use one of {events:?}")
+        })?)
+    } else {
+        ensure!(
+            events.len() <= 1,
+            "several follow-up events can mean a declined call: give --event with one of {events:?}"
+        );
+        declines.first_key_value()
+    };
+
+    let verdict = chosen.map_or(Verdict::Rejected, |(_, verdict)| *verdict);
+    Ok(Answer {
+        follow_up: chosen.map(|(event, _)| (*event).clone()),
+        ..Answer::bare(verdict, LearntBy::Person)
+    })
+}
+
+/// Returns the follow-up events that can mean a declined call, with the verdicts of their rules. A config may count
+/// a refusal such as 402 as confirmed, so that it makes no dead letter.
+fn declines(options: &Options) -> BTreeMap<&String, Verdict> {
+    let successes = success_event_types(options);
+    let mut declines = BTreeMap::new();
+    for rule in &options.answers {
+        let (Meaning::Decided(verdict), Some(event)) = (rule.meaning, &rule.event) else { continue };
+        let has_only_errors = rule.condition.statuses.iter().all(|statuses| *statuses.start() >= 400);
+        if verdict == Verdict::Rejected || (has_only_errors && !successes.contains(&event)) {
+            declines.entry(event).or_insert(verdict);
+        }
+    }
+    declines
 }
 
 /// Returns the types of the follow-up events that are configured for a successful call.

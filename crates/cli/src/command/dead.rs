@@ -78,7 +78,7 @@ enum DeadAction {
         #[arg(long, requires = "ids", conflicts_with = "all")]
         new_effect: bool,
     },
-    /// Record that an in-doubt HTTP call succeeded at the provider, and send its follow-up event.
+    /// Record that the provider executed or declined an in-doubt HTTP call, and send its follow-up event.
     Resolve(resolve::Arguments),
     /// Mark dead letters as discarded, so that they are never retried. The rows stay in their tables.
     Discard(LetterSelection),

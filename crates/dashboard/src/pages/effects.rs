@@ -9,7 +9,7 @@
 use consign_config::OutboxConfig;
 use consign_core::event::EventId;
 use consign_operations::dead::{Letter, LetterId, Verb};
-use consign_operations::effects;
+use consign_operations::effects::{self, CallDecision};
 use consign_store::Outbox;
 use consign_store::operators::local_time::LocalTimes;
 use maud::{Markup, html};
@@ -152,8 +152,6 @@ pub async fn render_decisions(
     }
 
     let link = visit.link("effects", &[("outbox", &outbox.name), ("id", id)]);
-    let follow_ups =
-        in_doubt.map(|record| effects::follow_ups(config, &record.destination)).unwrap_or_default();
     // Requeue comes first, so that it can be left out if the relay would refuse to send the call again.
     let buttons = [
         ("requeue", visit.say("Requeue", "重新入队")),
@@ -168,11 +166,23 @@ pub async fn render_decisions(
                 p { (visit.say("Look up this idempotency key at the provider: ", "请在服务商处查询此幂等键：")) code { (text(&*record.key())) } }
                 div.actions {
                     label { (visit.say("Provider's reference", "服务商单号")) input name="reference" required maxlength="255" autocomplete="off"; }
-                    @if follow_ups.len() > 1 {
-                        label { (visit.say("Follow-up event", "后续事件")) select name="event" { @for event in follow_ups { option { (event) } } } }
-                    }
+                    (render_follow_up_choice(visit, &effects::follow_ups(config, &record.destination)))
                 }
                 (actions(visit, &[("done", visit.say("Mark as done", "标记为已完成"))]))
+            }
+            form.card method="post" action=(link) {
+                h2 { (visit.say("The provider declined the call", "服务商已拒绝该调用")) }
+                @let follow_ups = effects::declined_follow_ups(config, &record.destination);
+                p {
+                    (visit.say("The call is not sent again. ", "该调用不会再次发送。"))
+                    @match follow_ups.as_slice() {
+                        [] => { (visit.say("No follow-up event is configured for this.", "没有为此配置后续事件。")) }
+                        [event] => { (visit.say("Follow-up event: ", "后续事件：")) code { (event) } }
+                        _ => {}
+                    }
+                }
+                div.actions { (render_follow_up_choice(visit, &follow_ups)) }
+                (actions_with_note(visit, &[("declined", visit.say("Mark as declined", "标记为已拒绝"))], &["declined"]))
             }
         }
         form.card method="post" action=(link) {
@@ -188,7 +198,19 @@ pub async fn render_decisions(
     }))
 }
 
-/// Handles an operator's decision. `done` records that an in-doubt call was executed, and `undone` that a
+/// Lets the operator choose a follow-up event, if there are several.
+fn render_follow_up_choice(visit: &Visit<'_>, follow_ups: &[&String]) -> Markup {
+    html! {
+        @if follow_ups.len() > 1 {
+            label {
+                (visit.say("Follow-up event", "后续事件"))
+                select name="event" required { option {} @for event in follow_ups { option { (event) } } }
+            }
+        }
+    }
+}
+
+/// Handles an operator's decision. `done` and `declined` record the outcome of an in-doubt call, and `undone` that a
 /// duplicate call was dealt with. `renew` requeues with a new idempotency key.
 pub async fn act(visit: &Visit<'_>) -> PageResult {
     let config = visit.config;
@@ -198,8 +220,15 @@ pub async fn act(visit: &Visit<'_>) -> PageResult {
     let verb = match visit.field("action") {
         Some("done") => {
             let reference = effects::reference(visit.field("reference").unwrap_or_default().trim())?;
-            let answer = (&*reference, visit.field("event").map(str::to_owned));
+            let answer =
+                (CallDecision::Done { reference: &reference }, visit.field("event").map(str::to_owned));
             effects::resolve(config, &outbox, &EventId::stored(id), answer, &visit.audit()).await?;
+            return Ok(HttpReply::see_other(&visit.link("event", &[("id", id)])));
+        }
+        Some("declined") => {
+            let answer = (CallDecision::Declined, visit.field("event").map(str::to_owned));
+            effects::resolve(config, &outbox, &EventId::stored(id), answer, &visit.audit_with_note()?)
+                .await?;
             return Ok(HttpReply::see_other(&visit.link("event", &[("id", id)])));
         }
         Some("undone") if outbox.resolve_double(&EventId::stored(id), &visit.audit()).await? => {

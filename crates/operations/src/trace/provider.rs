@@ -86,9 +86,16 @@ fn report_result(lines: &mut TraceLines<'_>, sender: &Sender, result: &ResultRec
         (Verdict::Confirmed, LearntBy::Answer) if is_handler => {
             (Evidence::Recorded, "the handler accepted the push")
         }
+        (Verdict::Rejected, LearntBy::Person) => {
+            (Evidence::Recorded, "an operator recorded that the provider declined the call")
+        }
         (Verdict::Rejected, _) => (Evidence::Recorded, "the provider rejected the call"),
         (Verdict::Confirmed, LearntBy::Answer) => (Evidence::Proved, "the provider confirmed the call"),
         (Verdict::Confirmed, LearntBy::Lookup) => (Evidence::Proved, "a lookup confirmed the call"),
+        // An operator gives a reference for every call that was executed.
+        (Verdict::Confirmed, LearntBy::Person) if answer.reference.is_none() => {
+            (Evidence::Recorded, "an operator recorded that the provider declined the call")
+        }
         (Verdict::Confirmed, LearntBy::Person) => (Evidence::Recorded, "an operator confirmed the call"),
     };
 

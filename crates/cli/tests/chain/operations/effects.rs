@@ -14,7 +14,8 @@ use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
 on_both! {
-    a_provider_with_idempotency_keys_charges_once_under_every_fault;
+    a_provider_with_idempotency_keys_charges_once_under_every_fault
+    an_in_doubt_call_can_be_recorded_as_declined;
     full:
     an_in_doubt_call_is_looked_up_or_left_to_an_operator
     a_call_executed_twice_is_detected_and_reported
@@ -211,7 +212,7 @@ async fn the_page_of_an_in_doubt_call_offers_the_actions_that_succeed() {
     let client = Client::of(&relay).await.on_a_page();
     let offered = async |path| crate::web::quoted(&client.get(path).await.body, "name=\"action\" value=");
 
-    assert_eq!(offered("/event?id=e-1").await, ["done", "renew", "discard"]);
+    assert_eq!(offered("/event?id=e-1").await, ["done", "declined", "renew", "discard"]);
     assert!(!offered("/dead").await.contains(&"requeue".into()));
     for (id, form, status) in [
         ("e-1", "action=done&reference=+", 422),
@@ -226,6 +227,44 @@ async fn the_page_of_an_in_doubt_call_offers_the_actions_that_succeed() {
 
     deployment.until(WAIT_LIMIT, FOLLOW_UPS, 2).await;
     assert_eq!(charged(&stub).await, [1, 2]);
+}
+
+async fn an_in_doubt_call_can_be_recorded_as_declined(deployment: Deployment) {
+    const DECLINED: &str =
+        "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'Declined' AND status = 'SENT'";
+    let config = &deployment.config;
+    let stub = provider(&deployment).await;
+    deployment.append_config(crate::metrics::LISTEN);
+    for (order, quirk) in (1..).zip(["drop", "drop", "drop", "decline"]) {
+        request(&deployment, "blind", order, &[quirk]).await;
+    }
+    let relay = Child::start("run", config, DEBUG_LOG);
+    assert_eq!(dead(&deployment).await, ["e-1", "e-2", "e-3", "e-4"]);
+    let decline = |id: &str, more: &[&str], code| {
+        run_json(&[&["dead", "resolve", id, "--declined"], more].concat(), config, code).to_string()
+    };
+
+    assert_contains(&decline("e-1", &["--event", "Done"], 1), &["Declined"]);
+    assert_contains(&decline("e-1", &[], 0), &["DISCARDED", "follow-up event Declined"]);
+    for answered in ["e-1", "e-4"] {
+        assert_contains(&decline(answered, &[], 1), &["not in doubt"]);
+    }
+    let client = Client::of(&relay).await.on_a_page();
+    for (form, status) in [("action=declined", 400), ("action=declined&note=T-1", 303)] {
+        assert_eq!(client.post("/effects?id=e-2", form).await.status(), status, "{form}");
+    }
+    // The guide's config counts a refusal as confirmed.
+    deployment.replace_in_config("outcome = 'rejected'", "outcome = 'confirmed'");
+    assert_contains(&decline("e-3", &[], 0), &["SENT", "follow-up event Declined"]);
+
+    deployment.until(WAIT_LIMIT, DECLINED, 4).await;
+    assert_eq!(dead(&deployment).await, ["e-4"]);
+    assert_eq!(deployment.number(FOLLOW_UPS).await, 0);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_effect_doubt").await, 0);
+    assert!(charged(&stub).await.is_empty());
+    for id in ["e-1", "e-3"] {
+        assert_contains(&run_trace(&[id], config).stdout, &["recorded that the provider declined the call"]);
+    }
 }
 
 async fn a_call_executed_twice_is_detected_and_reported(deployment: Deployment) {

@@ -8,10 +8,10 @@
 //! | discard | NEW or DEAD | DISCARDED |
 //! | requeue | DEAD | NEW |
 //! | renew an HTTP call | DEAD | NEW, with a new idempotency key |
-//! | resolve an HTTP call | DEAD | SENT |
+//! | resolve an HTTP call | DEAD | SENT, or DISCARDED if the provider has rejected it |
 //! | replay | SENT | NEW |
 
-use consign_core::effect::Ending;
+use consign_core::effect::{Ending, Verdict};
 use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -54,6 +54,7 @@ const DISCARD: OperatorAction = OperatorAction {
 const RENEW: OperatorAction = OperatorAction { action: "event_new_effect", ..REQUEUE };
 const RESOLVE: OperatorAction =
     OperatorAction { eligible: None, file: EVENT_RESOLVE, action: "event_resolve", error: None };
+const REJECT: OperatorAction = OperatorAction { file: EVENT_DISCARD, ..RESOLVE };
 const REPLAY: OperatorAction =
     OperatorAction { eligible: Some(Flag::SENT), file: EVENT_REPLAY, action: "event_replay", error: None };
 const RETRY: OperatorAction =
@@ -111,12 +112,16 @@ impl<D: Backend> Outbox<D> {
         self.apply_action(ids, RENEW, Some(CallUpdate::Renewed), audit).await
     }
 
-    /// Marks a DEAD event as SENT with a response that an operator obtained from the provider, and appends
-    /// its follow-up event. Returns false if the event is not DEAD.
+    /// Finishes a DEAD event with a response that an operator obtained from the provider, and appends its follow-up
+    /// event. The event becomes SENT, or DISCARDED if the call was rejected. Returns false if it is not DEAD.
     pub async fn resolve_effect(&self, ending: Ending, audit: &Audit) -> Result<bool, StoreError> {
         let ids = [ending.event.id.clone()];
+        let action = match ending.answer.verdict {
+            Verdict::Confirmed => RESOLVE,
+            Verdict::Rejected => REJECT,
+        };
         let call_update = CallUpdate::Resolved(Box::new(ending));
-        Ok(!self.apply_action(&ids, RESOLVE, Some(call_update), audit).await?.is_empty())
+        Ok(!self.apply_action(&ids, action, Some(call_update), audit).await?.is_empty())
     }
 
     /// Locks those of `ids` that are eligible, updates and audits them, and returns them. `call_update` is
