@@ -1,4 +1,4 @@
-// Adds live updates, keyboard shortcuts and copy buttons. Sets only text and attributes, never markup.
+// Adds live updates, keyboard shortcuts, copy buttons and "Select all". Sets only text and attributes, never markup.
 "use strict";
 
 const LIVE_EVERY = 2000;
@@ -34,6 +34,18 @@ setTimeout(live, LIVE_EVERY);
 for (const button of navigator.clipboard ? all("[data-copy]") : []) {
   button.hidden = false;
   button.onclick = () => navigator.clipboard.writeText(button.previousElementSibling.textContent);
+}
+
+// After a form has rendered this page, Back and Reload would send that form again. This makes them use GET.
+history.replaceState(null, "", location.href);
+
+// Keep "Select all" and the checkboxes of its group in step.
+for (const whole of all("[name=all]")) {
+  const boxes = [...whole.form.querySelectorAll("[name=id]")];
+  whole.form.onchange = (event) => {
+    if (event.target === whole) boxes.forEach((box) => { box.checked = whole.checked; });
+    else whole.checked = boxes.every((box) => box.checked);
+  };
 }
 
 // Single-key shortcuts can be turned off (WCAG 2.1.4). No shortcut changes data.

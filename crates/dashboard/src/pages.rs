@@ -45,6 +45,8 @@ mod payload;
 mod problems;
 mod reconcile;
 mod search;
+mod selection;
+mod submissions;
 mod task;
 mod verification;
 mod visit;
@@ -69,6 +71,7 @@ pub struct Site {
     problems: Arc<Mutex<problems::ProblemSample>>,
     /// The most recent bulk tasks, oldest first.
     tasks: Mutex<VecDeque<Arc<Task>>>,
+    submissions: submissions::Submissions,
 }
 
 impl Site {
@@ -80,6 +83,7 @@ impl Site {
             inspection: Arc::default(),
             problems: Arc::default(),
             tasks: Mutex::default(),
+            submissions: submissions::Submissions::default(),
         }
     }
 
@@ -206,7 +210,7 @@ impl Site {
             }
             _ => return frame::failure(visit, &visit.not_found()),
         };
-        self.with_slot(visit, action).await
+        self.submissions.run_once(visit, self.with_slot(visit, action)).await
     }
 
     /// Runs a page that queries a database, within `PAGES_MAX` and `PAGE_WITHIN`, and renders its failure.

@@ -39,10 +39,12 @@ async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escap
 
     sign_in(&browser, &format!("{home}/dead")).await;
     browser.shows("delivery:3").await;
+    keep_selection_until_confirmed(&browser, &deployment, &home).await;
     filter_by_form(&browser).await;
     navigate_by_keyboard(&browser).await;
     check_live_updates_in_the_seventh_tab(&browser, &deployment, &home).await;
     check_charts(&browser, &home).await;
+    stop_a_requeue_that_was_sent_twice(&browser, &deployment, &home).await;
     pause_resume_and_retry(&browser, &deployment, &home).await;
     check_saved_settings_and_phone_layout(&browser, &home).await;
 
@@ -68,6 +70,72 @@ async fn sign_in(browser: &Browser, url: &str) {
     browser.shows("mei · operator").await;
 }
 
+async fn keep_selection_until_confirmed(browser: &Browser, deployment: &Deployment, home: &str) {
+    const FORM: &str = "[...document.querySelectorAll('main :checked')].map(box => box.ariaLabel ?? 'all').join() \
+                        + '|' + document.querySelector('[name=note]').value";
+    assert_eq!(browser.until(FORM).await, "|", "nothing is selected for the operator");
+    browser.click("[name=all]").await;
+    assert_eq!(browser.until(FORM).await, "all,delivery:1,delivery:2,delivery:3|");
+    browser.click("[name=id]").await;
+    browser.click("[name=note]").await;
+    browser.press("T-2").await;
+
+    browser.click("[value=try]").await;
+    browser.shows("delivery:2 was dry-run").await;
+    assert_eq!(browser.until(FORM).await, "delivery:2,delivery:3|T-2");
+    browser.click("[value=discard]").await;
+    browser.shows("Discard 2 dead letters?").await;
+    browser.photograph("question").await;
+    browser.click("[value=cancel]").await;
+    browser.shows("grouped by cause").await;
+    assert_eq!(browser.until(FORM).await, "delivery:2,delivery:3|T-2");
+
+    // Back leads to the list, and not to the browser's question whether to send the form again.
+    browser.open(&format!("{home}/delivery/1")).await;
+    browser.call("/back", json!({})).await;
+    browser.shows("grouped by cause").await;
+
+    browser.open(&format!("{home}/delivery/1")).await;
+    browser.click("[name=note]").await;
+    browser.press("T-3").await;
+    browser.click("[value=try]").await;
+    browser.shows("delivery:1 was dry-run").await;
+    assert_eq!(browser.until(&format!("document.title + {FORM}")).await, "delivery:1 · consign|T-3");
+    assert_eq!(deployment.audit_log().await.len(), 2, "expected only the two dry runs");
+    browser.open(&format!("{home}/dead")).await;
+}
+
+/// The events have no route, so the task waits after its first step.
+async fn stop_a_requeue_that_was_sent_twice(browser: &Browser, deployment: &Deployment, home: &str) {
+    deployment.run(
+        "UPDATE outbox_event SET status = 'DEAD', last_error = 'twice', created_at = {now}, destination = 'gone'
+         WHERE event_id IN ('e-11', 'e-12', 'e-13')",
+    )
+    .await;
+    browser.open(&format!("{home}/dead?error=twice")).await;
+    browser.click("[name=all]").await;
+    browser.click("[name=note]").await;
+    browser.press("T-4").await;
+    browser.click("[value=requeue]").await;
+    browser.shows("Requeue 3 dead letters?").await;
+
+    // This is the first request of a double click, whose response the browser drops.
+    let first = "(button => fetch(button.form.getAttribute('action'), { method: 'POST', \
+                 body: new URLSearchParams(new FormData(button.form, button)) }).then(answer => answer.url))\
+                 (document.querySelector('[value=requeue]'))";
+    let task = browser.until(first).await;
+    browser.click("[value=requeue]").await;
+    browser.shows("1 / 3").await;
+    assert_eq!(browser.until("location.href").await, task);
+    browser.until("(document.querySelector('main button').click(), true)").await;
+
+    browser.shows("An operator stopped the task").await;
+    browser.click("main > p > a[href$=dead]").await;
+    browser.shows("e-13").await;
+    browser.until("!document.body.innerText.includes('A task is running')").await;
+    deployment.run("DELETE FROM outbox_event WHERE destination = 'gone'").await;
+}
+
 async fn filter_by_form(browser: &Browser) {
     browser.click("[value=discard]").await;
     browser.until("document.activeElement.matches('[name=note]:invalid')").await;
@@ -75,7 +143,7 @@ async fn filter_by_form(browser: &Browser) {
     browser.shows("SENT means").await;
     browser.click("[name=key]").await;
     browser.press("42\n").await;
-    browser.shows("SENT 1").await;
+    browser.shows("SENT 2").await;
     browser.until("document.querySelector('tbody').innerText.trim().startsWith('e-42')").await;
 }
 
@@ -198,11 +266,14 @@ async fn requeue_without_javascript(browser: &Browser, deployment: &Deployment, 
     );
     deployment.run("INSERT INTO points_account VALUES (55, 0)").await;
 
+    browser.click("[name=all]").await;
     browser.click("[value=try]").await;
     browser.shows("the message would be applied").await;
     browser.photograph("dead").await;
     browser.click("[name=note]").await;
     browser.press("T-1\n").await;
+    browser.click("[value=requeue]").await;
+    browser.shows("Requeue 3 dead letters?").await;
     browser.click("[value=requeue]").await;
 
     browser.shows("Finished").await;

@@ -20,13 +20,13 @@ use consign_store::criteria::{Count, FoundEvent, Page, Position};
 use consign_store::operators::local_time::LocalTimes;
 use hyper::StatusCode;
 use maud::{Markup, html};
-use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use super::other_services::{RecordList, render_scope};
 use super::parts::{
-    LONG, Level, actions_with_note, date, equivalent_command, event_link, format_number, letter_link,
+    LONG, Level, actions_with_draft, date, equivalent_command, event_link, format_number, letter_link,
     local_date, prose, search_link, table, text,
 };
+use super::selection::{self, form_value};
 use super::visit::{PageError, PageResult, Visit};
 use super::{events, filter, frame, payload, task};
 
@@ -34,15 +34,14 @@ use super::{events, filter, frame, payload, task};
 const SHOWN: u32 = 500;
 /// Number of dead letters shown of a long group until it is expanded.
 const PREVIEWED: usize = 3;
-/// Characters to percent-encode, because browsers rewrite line breaks in form values.
-const IN_FORM: &AsciiSet = &CONTROLS.add(b'%');
 
 pub async fn list(visit: &Visit<'_>) -> PageResult {
-    render_list(visit, &html! {}).await
+    render_list(visit, &html! {}, &[]).await
 }
 
-/// Renders the DEAD events of all outboxes and the dead deliveries of all consumers, grouped by cause.
-async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> PageResult {
+/// Renders the DEAD events of all outboxes and the dead deliveries of all consumers, grouped by cause. Only the
+/// dead letters that the user has `selected` are ticked.
+async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup, selected: &[LetterId]) -> PageResult {
     let config = visit.config;
     let fields = filter::active_fields(visit);
     // Each letter comes with the time to show: an event's due time, or when a delivery was last seen.
@@ -58,8 +57,8 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> PageResult {
     let link = |more: &[(&str, &str)]| visit.link("dead", &[&*fields, more].concat());
 
     let reads_outbox = |name: &str| visit.field("outbox").is_none_or(|only| only == name) && after.is_none();
-    let selected = config.outboxes.iter().filter(|outbox| reads_outbox(&outbox.name)).collect();
-    for (outbox, page) in read_outboxes(visit, selected, position.as_ref(), &mut failures).await? {
+    let outboxes = config.outboxes.iter().filter(|outbox| reads_outbox(&outbox.name)).collect();
+    for (outbox, page) in read_outboxes(visit, outboxes, position.as_ref(), &mut failures).await? {
         let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
         let times = events::read_due_times(&store, &page.items, page.next.as_ref()).await;
         next_page_links.extend(page.next.map(|next| {
@@ -130,11 +129,11 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> PageResult {
         } @else if !is_unfiltered && !count.is_capped && failures.is_empty() {
             p.notice { (visit.say("No dead letters match the filter.", "没有符合条件的死信。")) }
         }
-        @for letters in largest { (render_group(visit, letters, &withheld)) }
+        @for letters in largest { (render_group(visit, letters, &withheld, selected)) }
         @if !others.is_empty() {
-            details {
+            details open[others.iter().flatten().any(|(letter, _)| selected.contains(&letter.id()))] {
                 summary { (visit.say("Further causes: ", "其他原因：")) (others.len()) }
-                @for letters in others { (render_group(visit, letters, &withheld)) }
+                @for letters in others { (render_group(visit, letters, &withheld, selected)) }
             }
         }
         @for link in next_page_links { (link) }
@@ -223,13 +222,24 @@ fn reason_pattern(reason: &str) -> Vec<&str> {
 }
 
 /// Renders one group as a form, with a checkbox for each dead letter. Each comes with the time to show.
-fn render_group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withheld: &[LetterId]) -> Markup {
+fn render_group(
+    visit: &Visit<'_>,
+    letters: &[&(Letter, Option<String>)],
+    withheld: &[LetterId],
+    selected: &[LetterId],
+) -> Markup {
     let first = &letters[0].0;
+    let ids: Vec<LetterId> = letters.iter().map(|(letter, _)| letter.id()).collect();
+    let group = form_value(&ids[0]);
+    let is_submitted =
+        visit.field("group") == Some(group.as_str()) || ids.iter().any(|id| selected.contains(id));
+    let draft = visit.field("note").filter(|_| is_submitted);
+
     let list = |letters: &[&(Letter, Option<String>)]| {
         let rows = letters.iter().map(|(letter, time)| {
             let id = letter.id();
             let chosen = html! {
-                @if visit.may_act() { input type="checkbox" name="id" value=(form_value(&id)) checked aria-label=(id); }
+                @if visit.may_act() { input type="checkbox" name="id" value=(form_value(&id)) checked[selected.contains(&id)] aria-label=(id); }
                 (letter_link(visit, &id))
             };
             let attempts = letter.attempts().map(|attempts| attempts.to_string());
@@ -243,23 +253,22 @@ fn render_group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withhe
 
     let (oldest, others) = letters.split_at(if letters.len() > LONG { PREVIEWED } else { letters.len() });
     html! {
-        form.card.letters method="post" action=(visit.link("dead", &filter::active_fields(visit))) {
+        form.card.letters method="post" action=(selection::form_link(visit)) {
+            input type="hidden" name="group" value=(group);
             h2 { span.step { (letters.len()) } (text(owner_name(visit.config, first))) " · " (text(first.letter_type())) }
             p { (prose(first.reason().unwrap_or("–"))) }
+            @if visit.may_act() && ids.len() > 1 { (selection::render_select_all(visit, &ids, selected)) }
             (list(oldest))
             @if !others.is_empty() {
-                details {
-                    summary {
-                        (visit.say(format!("Show {} more", others.len()), format!("展开其余 {} 条", others.len())))
-                        @if visit.may_act() { (visit.say(", which are also selected", "（同样已选中）")) }
-                    }
+                details open[ids[oldest.len()..].iter().any(|id| selected.contains(id))] {
+                    summary { (visit.say(format!("Show {} more", others.len()), format!("展开其余 {} 条", others.len()))) }
                     (list(others))
                 }
             }
-            @if letters.iter().all(|(letter, _)| withheld.contains(&letter.id())) {
+            @if ids.iter().all(|id| withheld.contains(id)) {
                 (super::effects::render_withheld_notice(visit))
             } @else {
-                (render_buttons(visit, &first.id(), letters.len()))
+                (render_buttons(visit, &ids[0], ids.len(), draft))
             }
         }
     }
@@ -268,12 +277,16 @@ fn render_group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withhe
 /// Renders the actions on a single dead letter, for its own page.
 pub fn render_form(visit: &Visit<'_>, id: &LetterId) -> Markup {
     html! {
-        form method="post" action=(visit.link("dead", &[])) { input type="hidden" name="id" value=(form_value(id)); (render_buttons(visit, id, 1)) }
+        form method="post" action=(visit.link("dead", &[])) {
+            input type="hidden" name="id" value=(form_value(id));
+            input type="hidden" name="own_page" value="true";
+            (render_buttons(visit, id, 1, visit.field("note")))
+        }
     }
 }
 
 /// Renders the actions on a group of `letters` dead letters, which are all of the same kind as `first`.
-fn render_buttons(visit: &Visit<'_>, first: &LetterId, letters: usize) -> Markup {
+fn render_buttons(visit: &Visit<'_>, first: &LetterId, letters: usize, draft: Option<&str>) -> Markup {
     let requeue = if letters > 1 {
         visit.say("Requeue in steps", "分批重新入队")
     } else {
@@ -287,15 +300,14 @@ fn render_buttons(visit: &Visit<'_>, first: &LetterId, letters: usize) -> Markup
     let needing_note: &[&str] = if letters == 1 { &["discard"] } else { &["requeue", "discard"] };
     // Events get no dry run, which is the first button, because a publish cannot be rolled back.
     let buttons = if matches!(first, LetterId::Event { .. }) { &all[1..] } else { &all[..] };
-    actions_with_note(visit, buttons, needing_note)
-}
-
-fn form_value(id: &LetterId) -> String {
-    utf8_percent_encode(&id.to_string(), IN_FORM).to_string()
+    actions_with_draft(visit, buttons, needing_note, draft)
 }
 
 pub async fn show_delivery(visit: &Visit<'_>) -> PageResult {
-    let number = visit.parse_subject()?;
+    render_delivery(visit, &html! {}, visit.parse_subject()?).await
+}
+
+async fn render_delivery(visit: &Visit<'_>, notice_on_top: &Markup, number: i64) -> PageResult {
     let found = visit.store(None).await?.inbox(visit.config)?.dead_delivery(number).await;
     // A service without consumers need not have the table.
     let found = of_half(visit.config.consumes(), found.map_err(Into::into))?;
@@ -315,6 +327,7 @@ pub async fn show_delivery(visit: &Visit<'_>) -> PageResult {
         text(dead.resolution.as_deref()),
     ];
     let content = html! {
+        (notice_on_top)
         (Level::Bad.notice(prose(&dead.reason)))
         (table(headings, [facts]))
         (payload::render_message(visit, &dead.headers, &dead.payload, dead.payload_bytes))
@@ -326,20 +339,25 @@ pub async fn show_delivery(visit: &Visit<'_>) -> PageResult {
 
 /// Handles the form of a group or of a single dead letter. A requeue or discard runs as a background task.
 pub async fn act(visit: &Visit<'_>) -> PageResult {
-    let ids: Vec<LetterId> = visit
-        .fields("id")
-        .map(|id| LetterId::parse_for(visit.config, &percent_decode_str(id).decode_utf8_lossy()))
-        .collect::<Result<_, _>>()?;
+    let ids = selection::read(visit)?;
     match (visit.field("action"), ids.as_slice()) {
-        (Some("try"), [first, ..]) => render_list(visit, &dry_run(visit, first).await?).await,
+        (Some("try"), [id @ LetterId::Delivery(number)]) if visit.field("own_page").is_some() => {
+            render_delivery(visit, &dry_run(visit, id).await?, *number).await
+        }
+        (Some("try"), [first, ..]) => render_list(visit, &dry_run(visit, first).await?, &ids).await,
+        (Some("cancel"), _) => render_list(visit, &html! {}, &ids).await,
         (Some("requeue"), [_]) => task::start(visit, Verb::Requeue, ids, visit.audit()),
         (Some("requeue"), [_, ..]) => task::start(visit, Verb::Requeue, ids, visit.audit_with_note()?),
         (Some("discard"), [_, ..]) => task::start(visit, Verb::Discard, ids, visit.audit_with_note()?),
-        _ => Err(visit.failure(
-            StatusCode::BAD_REQUEST,
-            "Select at least one dead letter and an action.",
-            "请至少选择一条死信和一个操作。",
-        )),
+        _ => {
+            let notice = Level::Warning.notice(visit.say(
+                "Nothing was changed. Select at least one dead letter and an action.",
+                "未执行任何操作：请至少选择一条死信和一个操作。",
+            ));
+            let mut page = render_list(visit, &notice, &ids).await?;
+            *page.0.status_mut() = StatusCode::BAD_REQUEST;
+            Ok(page)
+        }
     }
 }
 

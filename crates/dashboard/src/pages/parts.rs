@@ -7,6 +7,7 @@ use consign_operations::output::printable;
 use consign_store::operators::local_time::LocalTimes;
 use maud::{Markup, PreEscaped, html};
 
+use super::submissions::render_form_id;
 use super::visit::Visit;
 
 /// Number of rows per page of a list.
@@ -175,15 +176,26 @@ pub fn actions(visit: &Visit<'_>, buttons: &[(&str, &str)]) -> Markup {
 
 /// Like [`actions`], where the actions in `noted` require a note, which the label says and browsers check.
 pub fn actions_with_note(visit: &Visit<'_>, buttons: &[(&str, &str)], noted: &[&str]) -> Markup {
+    actions_with_draft(visit, buttons, noted, None)
+}
+
+/// Like [`actions_with_note`], with the note that the user has already typed.
+pub fn actions_with_draft(
+    visit: &Visit<'_>,
+    buttons: &[(&str, &str)],
+    noted: &[&str],
+    draft: Option<&str>,
+) -> Markup {
     let labels: Vec<&str> = buttons.iter().filter(|it| noted.contains(&it.0)).map(|it| it.1).collect();
     html! {
         @if visit.may_act() {
             div.actions {
                 // Enter presses a form's first button. This disabled one keeps Enter from changing data.
                 button disabled hidden {}
+                (render_form_id())
                 label {
                     (visit.say("Note", "备注")) @if !labels.is_empty() { " *" }
-                    input name="note" maxlength="250" autocomplete="off" required[!labels.is_empty()] pattern=".*\\S.*";
+                    input name="note" value=[draft] maxlength="250" autocomplete="off" required[!labels.is_empty()] pattern=".*\\S.*";
                 }
                 @for (action, label) in buttons { button name="action" value=(action) formnovalidate[!labels.is_empty() && !noted.contains(action)] { (label) } }
             }

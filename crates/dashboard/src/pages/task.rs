@@ -10,9 +10,9 @@ use hyper::StatusCode;
 use hyper::header::REFRESH;
 use maud::{Markup, html};
 
-use super::frame;
 use super::parts::{Level, letter_link, prose, table, text};
 use super::visit::{PageError, PageResult, Visit};
+use super::{frame, selection};
 use crate::bulk::{Task, TaskEnd};
 use crate::lock;
 use crate::reply::HttpReply;
@@ -21,8 +21,22 @@ use crate::reply::HttpReply;
 const TASKS_MAX: usize = 16;
 
 /// Starts a task, and redirects to its page. If the list is full, the oldest finished task is dropped.
+///
+/// A discard, and a requeue of several dead letters, first get a question. Its form confirms their number.
 pub fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit) -> PageResult {
+    let is_confirmed = visit.field("count") == Some(letters.len().to_string().as_str());
+    if (verb == Verb::Discard || letters.len() > 1) && !is_confirmed {
+        return Ok(selection::ask(visit, verb, &letters));
+    }
+
     let mut tasks = lock(&visit.site.tasks);
+    // Another tab may have started the same work. A second task would go on after the first one is stopped.
+    let is_active = |task: &Task| !task.is_stopped.load(Ordering::Relaxed) && lock(&task.end).is_none();
+    if let Some(task) =
+        tasks.iter().find(|task| task.verb == verb && task.letters == letters && is_active(task))
+    {
+        return Ok(HttpReply::see_other(&task_link(visit, task)));
+    }
     if tasks.len() == TASKS_MAX {
         let ended = tasks.iter().position(|task| lock(&task.end).is_some()).ok_or_else(|| {
             visit.failure(
@@ -70,9 +84,10 @@ pub fn show(visit: &Visit<'_>) -> PageResult {
         @if let Some(end) = &end {
             (render_result(visit, end, lines.iter().filter(|(_, result)| result.is_err()).count(), lines.len()))
         } @else if visit.may_act() {
-            form.actions method="post" action=(task_link(visit, &task)) { button autofocus { (visit.say("Stop", "停止")) } }
+            form.actions method="post" action=(task_link(visit, &task)) { button { (visit.say("Stop", "停止")) } }
         }
         (table(visit.say(["Dead letter", "Result"], ["死信", "结果"]), rows))
+        p { a href=(visit.link("dead", &[])) { (visit.say("Back to the dead letters", "返回死信列表")) } }
     };
     let title = match task.verb {
         Verb::Requeue | Verb::Renew => visit.say("Requeue", "重新入队"),

@@ -17,6 +17,7 @@ use hyper::header::ACCEPT_LANGUAGE;
 use hyper::http::request::Parts;
 use maud::{Markup, html};
 use percent_encoding::percent_decode_str;
+use sha2::{Digest, Sha256};
 
 use super::Site;
 use crate::access::{AuthMethod, AuthRefusal, Visitor, find_cookies};
@@ -107,6 +108,12 @@ impl<'v> Visit<'v> {
 
     pub fn field(&self, name: &'static str) -> Option<&str> {
         self.fields(name).next()
+    }
+
+    /// Returns a digest of the user, the path and all fields.
+    pub fn digest(&self) -> [u8; 32] {
+        let user = self.visitor.as_ref().ok().map(|visitor| &visitor.name);
+        Sha256::digest(serde_json::json!([user, self.page, self.subject, self.fields]).to_string()).into()
     }
 
     pub fn parse_subject<T: FromStr>(&self) -> Result<T, PageError> {

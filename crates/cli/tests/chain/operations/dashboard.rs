@@ -36,7 +36,7 @@ const PAGES: [&str; 13] = [
 ];
 const ACTIONS: [(&str, &str); 8] = [
     ("/dead", "action=try&id=delivery:1"),
-    ("/dead", "action=discard&id=delivery:1&note=T-1"),
+    ("/dead", "action=discard&id=delivery:1&note=T-1&count=1"),
     ("/event?id=e-2", "action=replay"),
     ("/conflict/1", "action=keep"),
     ("/reconcile", "action=run"),
@@ -209,8 +209,9 @@ async fn a_payload_in_base64_is_hidden_if_fields_are_masked() {
 
 /// Selects all dead letters and submits `action`. Returns the path of the task's page.
 async fn press(client: &Client, action: &str) -> String {
-    let ids = quoted(&client.get("/dead").await.body, "name=\"id\" value=").join("&id=");
-    let begun = client.post("/dead", &format!("action={action}&note=T-1&id={ids}")).await;
+    let ids = quoted(&client.get("/dead").await.body, "name=\"id\" value=");
+    let form = format!("action={action}&note=T-1&count={}&id={}", ids.len(), ids.join("&id="));
+    let begun = client.post("/dead", &form).await;
     assert_eq!(begun.status(), 303, "{begun:?}");
     begun.header("location").to_owned()
 }
@@ -242,7 +243,7 @@ async fn dead_deliveries_are_tried_and_then_requeued_in_steps(deployment: Deploy
     client.until(&task, "remaining dead letters are unchanged").await;
     assert_eq!((deployment.number(OPEN).await, deployment.points(55).await), (2, 0));
 
-    let refused = client.post("/dead", "action=discard&note=T-1&id=delivery:1").await;
+    let refused = client.post("/dead", "action=discard&note=T-1&count=1&id=delivery:1").await;
     client.until(refused.header("location"), "No dead letter was changed").await;
 
     let _consumer = Child::start("consume", &deployment.config, &[]);
@@ -267,6 +268,75 @@ async fn a_requeue_rejects_old_events_and_stops_when_an_event_fails_again() {
     client.until(&press(&client, "requeue").await, "e-11</a> failed again").await;
 
     assert_eq!(deployment.audit_log().await.len(), 11, "expected a step of one event and a step of ten");
+}
+
+/// Returns a dashboard with the dead events `e-1` to `e-27`. No relay runs, so a requeue waits after its first step.
+async fn deploy_with_dead_events() -> (Deployment, Child, Client) {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.append_config(LISTEN);
+    deployment.insert_history(27).await;
+    deployment.run("UPDATE outbox_event SET status = 'DEAD', created_at = {now}").await;
+    let program = Child::start("dashboard", &deployment.config, &[]);
+    let client = Client::of(&program).await.on_a_page();
+    (deployment, program, client)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_discard_or_a_requeue_of_several_starts_only_when_its_count_is_confirmed() {
+    let (deployment, _program, client) = deploy_with_dead_events().await;
+    deployment.run("UPDATE outbox_event SET event_id = 'e 2%20' WHERE event_id = 'e-2'").await;
+    let list = client.get("/dead").await.body;
+    let all = quoted(&list, "name=\"all\" value=").remove(0).replace('%', "%25").replace(' ', "+");
+    assert!(!list.contains(" checked"), "{list}");
+
+    for (form, status, text) in [
+        ("action=discard".to_owned(), 400, "Select at least one"),
+        ("action=discard&id=e-1".to_owned(), 200, "Discard 1 dead letter?"),
+        (format!("action=discard&all={all}&id=outbox:e-1"), 200, "Discard 27 dead letters?"),
+        (format!("action=discard&all={all}&count=1"), 200, "Discard 27 dead letters?"),
+        (format!("action=requeue&all={all}"), 200, "Requeue 27 dead letters?"),
+        (format!("action=cancel&all={all}&count=27"), 200, "value=\"&lt;T-1&gt;\""),
+    ] {
+        let page = client.post("/dead", &format!("{form}&note=<T-1>")).await;
+        assert!(page.status() == status && page.body.contains(text), "{form}: {page:?}");
+        assert!(!page.body.contains("<T-1>"), "{form}: {page:?}");
+    }
+    assert_eq!(deployment.audit_log().await, []);
+
+    let begun = client.post("/dead", &format!("action=discard&all={all}&count=27&note=T-1")).await;
+    client.until(begun.header("location"), "Finished.").await;
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'DISCARDED'").await, 27);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_request_acts_once() {
+    const REQUEUE: &str = "action=requeue&note=T-1&count=2&id=e-1&id=e-2";
+    let (deployment, _program, client) = deploy_with_dead_events().await;
+    let send = async |path: &str, form: &str, form_id: &str| {
+        let reply = client.post(path, &format!("{form}&form_id={form_id}")).await;
+        assert_eq!(reply.status(), 303, "{reply:?}");
+        reply.header("location").to_owned()
+    };
+
+    let (task, repeated) = tokio::join!(send("/dead", REQUEUE, "a"), send("/dead", REQUEUE, "a"));
+    assert_eq!([&repeated, &send("/dead", REQUEUE, "other-tab").await], [&task; 2]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW'", 1).await;
+    client.post(&task, "").await;
+    client.until(&task, "An operator stopped the task").await;
+    assert_eq!(send("/dead", REQUEUE, "a").await, task, "the request arrives after its task has ended");
+    assert!(!client.get("/dead").await.body.contains("A task is running"));
+
+    // A relay may send a replayed event before the second request arrives.
+    for form_id in ["b", "b", "c"] {
+        deployment
+            .run("UPDATE outbox_event SET status = 'SENT', available_at = {now} WHERE event_id = 'e-3'")
+            .await;
+        send("/event?id=e-3", "action=replay", form_id).await;
+    }
+    assert_eq!(
+        deployment.number("SELECT COUNT(*) FROM consign_audit WHERE action = 'event_replay'").await,
+        2
+    );
 }
 
 async fn pagination_skips_no_events_with_equal_timestamps(deployment: Deployment) {
