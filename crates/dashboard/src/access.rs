@@ -1,13 +1,14 @@
 //! Decides who may use the dashboard and `/metrics`. `server` and `pages` ask the [`AccessGate`] about each request:
 //!
-//! - [`AccessGate::identify_visitor`] authenticates it. A session is a signed cookie, so the server stores none.
+//! - [`AccessGate::identify_visitor`] authenticates it. A session is a signed cookie, so the server stores only those
+//!   that have ended ([`SignOuts`]).
 //! - [`AccessGate::is_addressed`], or [`AccessGate::may_scrape`] for metrics, checks `Host` against DNS rebinding.
 //! - [`AccessGate::is_same_origin`] checks a POST against cross-site request forgery.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use base64::Engine;
@@ -16,13 +17,15 @@ use consign_config::{DashboardConfig, Permission, Token};
 use hmac::{Hmac, KeyInit, Mac};
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, COOKIE, HOST, ORIGIN};
-use sha2::Sha256;
+use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 use tokio::time::Instant;
 
+use crate::sign_outs::{SessionId, SignOuts};
 use crate::{local_token, lock, unix_time};
 
-pub const SESSION_COOKIE: &str = "consign_session";
+/// Starts the name of each session cookie.
+const SESSION_COOKIE: &str = "consign_session_";
 /// How long a sign-in lasts.
 pub const SESSION: Duration = Duration::from_hours(12);
 /// Maximum number of wrong tokens per client address, and the period in which they are counted.
@@ -73,11 +76,12 @@ pub struct AccessGate {
     /// The start of the current period, and the number of wrong tokens per address. The key `None` is the
     /// counter that all untracked addresses share.
     guesses: Mutex<(Instant, HashMap<Option<IpAddr>, u32>)>,
+    sign_outs: Arc<SignOuts>,
 }
 
 impl AccessGate {
-    pub fn new(settings: DashboardConfig) -> Self {
-        Self { settings, guesses: Mutex::new((Instant::now(), HashMap::new())) }
+    pub fn new(settings: DashboardConfig, sign_outs: Arc<SignOuts>) -> Self {
+        Self { settings, guesses: Mutex::new((Instant::now(), HashMap::new())), sign_outs }
     }
 
     /// Authenticates a request by the proxy's headers, a bearer token or a session cookie, in this order.
@@ -97,12 +101,7 @@ impl AccessGate {
             single_header(headers, AUTHORIZATION.as_str()).and_then(|presented| presented.split_once(' '));
         let (token, by) = match presented.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")) {
             Some((_, secret)) => (self.find_token(peer, secret)?, AuthMethod::Bearer),
-            None => (
-                find_cookies(headers, SESSION_COOKIE)
-                    .find_map(|it| self.session_token(it))
-                    .ok_or(AuthRefusal::Unknown)?,
-                AuthMethod::Cookie,
-            ),
+            None => (self.find_session(headers).ok_or(AuthRefusal::Unknown)?.0, AuthMethod::Cookie),
         };
         Ok(Visitor { name: token.name, permission: token.permission, by })
     }
@@ -147,31 +146,38 @@ impl AccessGate {
         })
     }
 
-    /// Returns the token that signed a session cookie, unless the session has expired.
-    fn session_token(&self, presented: &str) -> Option<Token> {
-        let (token, until) = self.find_signer(presented, sign_session)?;
-        (until > unix_time()).then_some(token)
+    /// Returns the name of this dashboard's session cookie. Browsers send a cookie to every port of a host, so the name
+    /// depends on the dashboard's address.
+    pub fn session_cookie(&self, headers: &HeaderMap) -> String {
+        let address = match &self.settings.url {
+            Some(url) => format!("{}{}", url.host, url.prefix),
+            None => single_header(headers, HOST.as_str()).unwrap_or_default().to_owned(),
+        };
+        format!("{SESSION_COOKIE}{}", BASE64_URL_SAFE_NO_PAD.encode(&Sha256::digest(address)[..6]))
+    }
+
+    /// Returns the open session of a request, with the token that signed it.
+    pub fn find_session(&self, headers: &HeaderMap) -> Option<(Token, SessionId)> {
+        let name = self.session_cookie(headers);
+        find_cookies(headers, &name).find_map(|presented| {
+            let session = SessionId::parse(presented.rsplit_once('.')?.0)?;
+            let token = self.find_signer(presented, |token| sign_session(token, &name, session))?;
+            self.sign_outs.is_open(session).then_some((token, session))
+        })
     }
 
     pub fn check_link(&self, code: &str) -> LinkCode {
-        match self.find_signer(code, sign_link) {
-            Some((token, until)) if until > unix_time() => LinkCode::Valid(token),
+        let until = code.split_once('.').and_then(|(until, _)| until.parse().ok()).map(Duration::from_secs);
+        match until.and_then(|until| self.find_signer(code, |token| sign_link(token, until))) {
+            Some(token) if until > Some(unix_time()) => LinkCode::Valid(token),
             Some(_) => LinkCode::Expired,
             None => LinkCode::Unknown,
         }
     }
 
-    /// Returns the token and the expiry time of a value of the form `EXPIRY.SIGNATURE`.
-    fn find_signer(
-        &self,
-        presented: &str,
-        sign: fn(&Token, Duration) -> String,
-    ) -> Option<(Token, Duration)> {
-        let until = Duration::from_secs(presented.split_once('.')?.0.parse().ok()?);
-        let tokens = self.tokens();
-        let signer =
-            tokens.iter().find(|token| sign(token, until).as_bytes().ct_eq(presented.as_bytes()).into());
-        Some((signer?.clone(), until))
+    /// Returns the token for which `sign` gives the presented value.
+    fn find_signer(&self, presented: &str, sign: impl Fn(&Token) -> String) -> Option<Token> {
+        self.tokens().iter().find(|token| sign(token).as_bytes().ct_eq(presented.as_bytes()).into()).cloned()
     }
 
     /// Returns whether `Host` is an IP address or the configured name. This prevents DNS rebinding, in which
@@ -235,7 +241,7 @@ impl AccessGate {
         let is_plain = match single_header(request, ORIGIN.as_str()) {
             Some(origin) => origin.starts_with("http://"),
             None => {
-                name != SESSION_COOKIE
+                !name.starts_with(SESSION_COOKIE)
                     && single_header(request, HOST.as_str()).and_then(literal_address).is_some()
             }
         };
@@ -245,21 +251,22 @@ impl AccessGate {
     }
 }
 
-/// Signs a session with the token. Every process with that token accepts it, until the token changes.
-pub fn sign_session(token: &Token, until: Duration) -> String {
-    sign("session", token, until)
+/// Signs a session for the cookie with this name. Every process with that token and address accepts it.
+pub fn sign_session(token: &Token, cookie: &str, session: SessionId) -> String {
+    sign(cookie, token, &session.to_string())
 }
 
 /// Signs the code of a sign-in link, which is not valid as a session.
 pub fn sign_link(token: &Token, until: Duration) -> String {
-    sign("link", token, until)
+    sign("link", token, &until.as_secs().to_string())
 }
 
-fn sign(purpose: &str, token: &Token, until: Duration) -> String {
+/// Appends a signature to `value`, which starts with its expiry time.
+fn sign(purpose: &str, token: &Token, value: &str) -> String {
     let mut code = Hmac::<Sha256>::new_from_slice(token.secret.expose().as_bytes())
         .expect("HMAC takes keys of any length");
-    code.update(format!("{purpose} of {} until {}", token.name, until.as_secs()).as_bytes());
-    format!("{}.{}", until.as_secs(), BASE64_URL_SAFE_NO_PAD.encode(code.finalize().into_bytes()))
+    code.update(format!("{purpose} of {} until {value}", token.name).as_bytes());
+    format!("{value}.{}", BASE64_URL_SAFE_NO_PAD.encode(code.finalize().into_bytes()))
 }
 
 pub fn find_cookies<'h>(headers: &'h HeaderMap, name: &'h str) -> impl Iterator<Item = &'h str> {

@@ -295,7 +295,9 @@ async fn write_own_report_and_read_others(
     if let Err(error) = home.hold(id, id, &facts, REPORT_TTL).await {
         tracing::debug!(%error, "cannot write this process's report for other dashboards");
     }
-    let others = home.held().await?.into_iter().filter(|(subject, _)| subject != id);
+    let rows = home.held().await?;
+    dashboard.sign_outs.add_stored(&rows);
+    let others = rows.into_iter().filter(|(subject, _)| subject != id);
     Ok(others.filter_map(|(_, facts)| serde_json::from_str(&facts).ok()).collect())
 }
 

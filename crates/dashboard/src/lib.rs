@@ -8,7 +8,7 @@
 //!   the relays that start and stop.
 //! - HTTP: `server` accepts requests, `access` authenticates them, `pages` renders HTML, and `otlp` exports
 //!   telemetry. [`client`] sends its requests, and those of `consign health`. [`local_token`] signs users in if the
-//!   config names no tokens.
+//!   config names no tokens, and `sign_outs` remembers the ended sessions.
 //! - Background work: `schedule` runs reconciliation, `verification` checks new events, and
 //!   `bulk` requeues dead letters in steps.
 //!
@@ -57,6 +57,7 @@ mod reply;
 pub mod sampler;
 mod schedule;
 mod server;
+mod sign_outs;
 mod stalled;
 mod verification;
 
@@ -106,6 +107,7 @@ pub struct Dashboard {
     /// The stuck events of each outbox, as the sampler last found them.
     stuck: Mutex<BTreeMap<String, Groups>>,
     board: Board,
+    sign_outs: Arc<sign_outs::SignOuts>,
     history: ChartHistory,
     schedule: ReconcileSchedule,
     /// The latest result of continuous verification for each consumer.
@@ -169,6 +171,7 @@ impl Dashboard {
             outages: Mutex::default(),
             stuck: Mutex::default(),
             board: Board::new(&process_name(), part.command),
+            sign_outs: Arc::default(),
             history: ChartHistory::default(),
             schedule: ReconcileSchedule::default(),
             verification: Mutex::default(),

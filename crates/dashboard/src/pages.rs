@@ -20,10 +20,10 @@ use hyper::{Method, Request, StatusCode, Uri};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::Dashboard;
 use crate::access::{AccessGate, AuthMethod};
 use crate::bulk::Task;
 use crate::reply::HttpReply;
+use crate::{Dashboard, sign_outs};
 
 mod act;
 mod audit;
@@ -77,8 +77,8 @@ pub struct Site {
 impl Site {
     pub fn new(dashboard: Arc<Dashboard>, settings: DashboardConfig) -> Self {
         Self {
+            gate: AccessGate::new(settings, Arc::clone(&dashboard.sign_outs)),
             dashboard,
-            gate: AccessGate::new(settings),
             query_slots: Semaphore::new(PAGES_MAX),
             inspection: Arc::default(),
             problems: Arc::default(),
@@ -107,6 +107,9 @@ impl Site {
                 StatusCode::MISDIRECTED_REQUEST,
                 "unknown host name: set url in [dashboard] to this address",
             );
+        }
+        if self.gate.find_session(&head.headers).is_some() {
+            Box::pin(sign_outs::read_once(&self.dashboard)).await;
         }
         let deployment = self.dashboard.deployment();
         let mut visit = Visit::new(self, &deployment, peer, &head);
@@ -191,7 +194,7 @@ impl Site {
 
         let action = match visit.page {
             "login" => return login::sign_in(visit),
-            "logout" => return login::sign_out(visit),
+            "logout" => return Box::pin(login::sign_out(visit)).await,
             _ if !visit.may_act() => {
                 return forbidden(
                     "Only operators can make changes, and only if the dashboard is not readonly.",

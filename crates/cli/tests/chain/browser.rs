@@ -38,6 +38,7 @@ async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escap
     browser.resize(1200, 720).await;
 
     sign_in(&browser, &format!("{home}/dead")).await;
+    sign_in_and_out_of_another_service(&browser, &home).await;
     browser.shows("delivery:3").await;
     keep_selection_until_confirmed(&browser, &deployment, &home).await;
     filter_by_form(&browser).await;
@@ -67,6 +68,27 @@ async fn sign_in(browser: &Browser, url: &str) {
     browser.open(url).await;
     browser.click("[name=token]").await;
     browser.press(&format!("{TOKEN}\n")).await;
+    browser.shows("mei · operator").await;
+}
+
+async fn sign_in_and_out_of_another_service(browser: &Browser, home: &str) {
+    let other = Deployment::on_sqlite_and_embedded().await;
+    other.copy_config("mei.token", |_| TOKEN.into());
+    other.append_config(&format!(
+        "{LISTEN}token = [{{ name = 'mei', file = 'mei.token', role = 'operator' }}]"
+    ));
+    let program = Child::start("dashboard", &other.config, &[]);
+    let other_page = format!("http://{}/audit", program.dashboard_address().await);
+
+    sign_in(browser, &other_page).await;
+    for page in [&format!("{home}/audit"), &other_page] {
+        browser.open(page).await;
+        browser.shows("mei · operator").await;
+    }
+    browser.click("[action$=logout] button").await;
+    browser.shows("Sign in").await;
+
+    browser.open(&format!("{home}/dead")).await;
     browser.shows("mei · operator").await;
 }
 

@@ -15,6 +15,7 @@ fn gate(keys: &str) -> AccessGate {
             .unwrap()
             .dashboard
             .unwrap(),
+        Arc::default(),
     )
 }
 
@@ -69,17 +70,18 @@ async fn an_address_that_guesses_tokens_is_blocked_for_a_minute() {
 #[test]
 fn a_session_is_valid_in_every_process_until_it_expires_or_its_token_changes() {
     let token = &guarded(SECRET).settings.tokens[0];
+    let name = guarded(SECRET).session_cookie(&HeaderMap::new());
     let holds = |secret, session: &str| {
         guarded(secret)
-            .identify_visitor(HERE, &headers(&[("cookie", &format!("a=é; {SESSION_COOKIE}={session}"))]))
+            .identify_visitor(HERE, &headers(&[("cookie", &format!("a=é; {name}={session}"))]))
             .is_ok()
     };
-    let fresh = sign_session(token, unix_time() + SESSION);
+    let fresh = sign_session(token, &name, SessionId::new(unix_time() + SESSION));
 
     assert!(holds(SECRET, &fresh));
     assert!(!holds("another-token-by-now", &fresh));
     assert!(!holds(SECRET, &format!("9{fresh}")), "a session's expiry time cannot be changed");
-    assert!(!holds(SECRET, &sign_session(token, unix_time())));
+    assert!(!holds(SECRET, &sign_session(token, &name, SessionId::new(unix_time()))));
 }
 
 #[test]
@@ -123,8 +125,26 @@ fn a_link_expires_and_is_not_a_session() {
 
     assert!(matches!(gate.check_link(&sign_link(token, later)), LinkCode::Valid(_)));
     assert!(matches!(gate.check_link(&sign_link(token, unix_time())), LinkCode::Expired));
-    assert!(matches!(gate.check_link(&sign_session(token, later)), LinkCode::Unknown));
-    assert!(gate.session_token(&sign_link(token, later)).is_none());
+    let name = gate.session_cookie(&HeaderMap::new());
+    assert!(matches!(gate.check_link(&sign_session(token, &name, SessionId::new(later))), LinkCode::Unknown));
+    assert!(
+        gate.find_session(&headers(&[("cookie", &format!("{name}={}", sign_link(token, later)))])).is_none()
+    );
+}
+
+#[test]
+fn a_session_belongs_to_one_address_even_if_another_dashboard_has_the_same_token() {
+    let gate = guarded(SECRET);
+    let [own, other] = ["localhost:9185", "localhost:9186"];
+    let name = |host| gate.session_cookie(&headers(&[("host", host)]));
+    let session = sign_session(&gate.settings.tokens[0], &name(own), SessionId::new(unix_time() + SESSION));
+    let holds = |host| {
+        gate.find_session(&headers(&[("host", host), ("cookie", &format!("{}={session}", name(host)))]))
+            .is_some()
+    };
+
+    assert_ne!(name(own), name(other));
+    assert!(holds(own) && !holds(other));
 }
 
 #[test]

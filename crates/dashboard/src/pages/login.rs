@@ -10,8 +10,9 @@ use maud::html;
 use super::frame;
 use super::parts::Level;
 use super::visit::Visit;
-use crate::access::{AuthRefusal, LinkCode, SESSION, SESSION_COOKIE, sign_session};
+use crate::access::{AuthRefusal, LinkCode, SESSION, sign_session};
 use crate::reply::HttpReply;
+use crate::sign_outs::{SessionId, end_session};
 use crate::unix_time;
 
 /// Renders the sign-in page, which replaces any page for an unauthenticated request.
@@ -80,11 +81,18 @@ pub fn follow_link(visit: &Visit<'_>, code: &str) -> HttpReply {
 }
 
 fn start_session(visit: &Visit<'_>, token: &Token, next: &str) -> HttpReply {
-    let cookie = visit.cookie(SESSION_COOKIE, &sign_session(token, unix_time() + SESSION), SESSION);
-    HttpReply::see_other(&visit.link(next, &[])).with_header(SET_COOKIE, &cookie)
+    let name = visit.site.gate.session_cookie(&visit.head.headers);
+    let session = sign_session(token, &name, SessionId::new(unix_time() + SESSION));
+    HttpReply::see_other(&visit.link(next, &[]))
+        .with_header(SET_COOKIE, &visit.cookie(&name, &session, SESSION))
 }
 
-pub fn sign_out(visit: &Visit<'_>) -> HttpReply {
-    HttpReply::see_other(&visit.link("", &[]))
-        .with_header(SET_COOKIE, &visit.cookie(SESSION_COOKIE, "", Duration::ZERO))
+/// Ends the session, so that a copy of its cookie is refused too.
+pub async fn sign_out(visit: &Visit<'_>) -> HttpReply {
+    let gate = &visit.site.gate;
+    if let Some((_, session)) = gate.find_session(&visit.head.headers) {
+        end_session(&visit.site.dashboard, session).await;
+    }
+    let cookie = visit.cookie(&gate.session_cookie(&visit.head.headers), "", Duration::ZERO);
+    HttpReply::see_other(&visit.link("", &[])).with_header(SET_COOKIE, &cookie)
 }

@@ -51,7 +51,7 @@ pub struct Visit<'v> {
     pub subject: Option<String>,
     pub language: &'static str,
     pub theme: &'static str,
-    head: &'v Parts,
+    pub(super) head: &'v Parts,
     /// The query parameters, followed by the form fields.
     fields: Vec<(String, String)>,
     /// The values that the page's script refreshes, by name.

@@ -81,15 +81,16 @@ fn bearing(client: &Client, token: &str) -> Client {
 async fn every_route_checks_the_token_and_the_origin() {
     let (deployment, program, anonymous) =
         deploy_with_failures("proxy = { from = [\"127.0.0.2\"], operators = [\"sre\"] }").await;
-    let pretender = anonymous
-        .with("x-forwarded-user", "mei")
-        .with("x-forwarded-groups", "sre")
-        .with("cookie", "consign_session=9999999999.AA");
     let viewer = bearing(&anonymous, VIEWER);
     let entered =
         anonymous.on_a_page().post("/login", &format!("token={OPERATOR}&next=//elsewhere.test")).await;
     assert_eq!((entered.status(), entered.header("location")), (303, "/elsewhere.test"));
     let operator = anonymous.with("cookie", entered.header("set-cookie").split(';').next().unwrap());
+    let (unsigned, _) = entered.header("set-cookie").split(';').next().unwrap().rsplit_once('.').unwrap();
+    let pretender = anonymous
+        .with("x-forwarded-user", "mei")
+        .with("x-forwarded-groups", "sre")
+        .with("cookie", &format!("{unsigned}.AA"));
 
     // The metrics appear only after the first database sample.
     viewer.until("/metrics", "consign_store_up").await;

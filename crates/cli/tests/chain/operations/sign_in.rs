@@ -111,3 +111,45 @@ async fn the_command_uses_a_temporary_token_if_it_cannot_write_beside_the_config
     assert_eq!(Client::from_link(&link).await.get("/audit").await.status(), 200);
     program.drain(WAIT_LIMIT).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn signing_out_ends_that_session_in_every_process_and_leaves_the_others() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    // All processes have one address, as behind a load balancer.
+    let start = || {
+        Child::monitored("dashboard", &deployment.config, &[("CONSIGN__DASHBOARD__URL", "http://ops.test")])
+    };
+    let at = async |program: &Child, client: &Client| {
+        let mut client = client.clone();
+        client.address = program.dashboard_address().await;
+        client
+    };
+    let [first, second] = [start(), start()];
+    let copy = Client::of(&first).await.on_a_page();
+    let colleague = Client::of(&first).await;
+    assert_eq!(at(&second, &copy).await.get("/audit").await.status(), 200);
+
+    assert_eq!(copy.post("/logout", "").await.status(), 303);
+
+    assert_eq!(copy.get("/audit").await.status(), 401);
+    assert_eq!(copy.post("/event?id=e-1", "action=replay").await.status(), 401);
+    at(&second, &copy).await.until("/audit", "Sign in").await;
+    let restarted = start();
+    assert_eq!(at(&restarted, &copy).await.get("/audit").await.status(), 401);
+    for program in [&first, &second, &restarted] {
+        assert_eq!(at(program, &colleague).await.get("/audit").await.status(), 200);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn signing_out_ends_the_session_even_if_the_database_cannot_store_that() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.run("DROP TABLE consign_process").await;
+    let program = Child::monitored("dashboard", &deployment.config, &[]);
+    let copy = Client::of(&program).await.on_a_page();
+
+    assert_eq!(copy.post("/logout", "").await.status(), 303);
+
+    assert_eq!(copy.get("/audit").await.status(), 401);
+    wait_for("the warning", async || program.log().contains("cannot store a sign-out").then_some(())).await;
+}
