@@ -1,4 +1,4 @@
-// Adds live updates, keyboard shortcuts, copy buttons and "Select all". Sets only text and attributes, never markup.
+// Adds live updates, keyboard shortcuts, copy buttons and "Select all". Never turns text into markup.
 "use strict";
 
 const LIVE_EVERY = 2000;
@@ -12,14 +12,32 @@ async function renew() {
   const answer = await fetch(url, { signal: AbortSignal.timeout(LIVE_WITHIN) });
   const texts = await answer.json();
   const places = all("[data-live]");
-  for (const place of places) {
-    const text = texts[place.dataset.live];
-    place.closest(".notice")?.toggleAttribute("hidden", text === undefined);
-    if (text !== undefined && place.textContent !== text) place.textContent = text;
-  }
   const shown = new Set(places.map((place) => place.dataset.live));
   const hasNews = document.body.dataset.page === "" && Object.keys(texts).some((name) => !shown.has(name));
-  if (hasNews && !document.activeElement.matches("input")) location.reload();
+  if (hasNews && !document.activeElement.matches("input")) return location.reload();
+
+  // A reload would interrupt typing. Hide no notice until its replacement has arrived.
+  const page = hasNews && await loadPage();
+  for (const place of places) {
+    const text = texts[place.dataset.live];
+    if (text !== undefined && place.textContent !== text) place.textContent = text;
+  }
+  for (const notice of all(".notice:has([data-live])")) {
+    notice.hidden = ![...notice.querySelectorAll("[data-live]")].some((place) => place.dataset.live in texts);
+  }
+  for (const region of page ? all("[data-notices]") : []) region.replaceWith(page.getElementById(region.id));
+}
+
+// Returns the current page as the server renders it now. Unlike `fetch`, this lets the browser parse it.
+function loadPage() {
+  return new Promise((resolve, reject) => {
+    const request = new XMLHttpRequest();
+    request.open("GET", location.href);
+    request.responseType = "document";
+    request.timeout = LIVE_WITHIN;
+    request.onloadend = () => request.status === 200 ? resolve(request.response) : reject();
+    request.send();
+  });
 }
 
 async function live() {

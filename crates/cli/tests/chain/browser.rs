@@ -44,6 +44,7 @@ async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escap
     filter_by_form(&browser).await;
     navigate_by_keyboard(&browser).await;
     check_live_updates_in_the_seventh_tab(&browser, &deployment, &home).await;
+    show_new_problems_while_typing(&browser, &deployment, &home).await;
     check_charts(&browser, &home).await;
     stop_a_requeue_that_was_sent_twice(&browser, &deployment, &home).await;
     pause_resume_and_retry(&browser, &deployment, &home).await;
@@ -204,6 +205,35 @@ async fn check_live_updates_in_the_seventh_tab(browser: &Browser, deployment: &D
     for tab in tabs {
         browser.devtools("Target.closeTarget", tab).await;
     }
+}
+
+async fn show_new_problems_while_typing(browser: &Browser, deployment: &Deployment, home: &str) {
+    const NEW: &str = "the config has no route";
+    const OLD: [&str; 2] = ["The consumer has given up on messages", "has arrived with different content"];
+    browser.open(home).await;
+    browser.shows("The relay has given up on events").await;
+    // One script does both, so that no reload can come between them.
+    browser.until("(document.querySelector('[type=search]').focus(), window.isSamePage = true)").await;
+    browser.press("order").await;
+
+    // An error comes first in the list, and so moves all other problems.
+    deployment.run(
+        "INSERT INTO outbox_event (event_id, event_type, payload, status, destination, available_at, created_at)
+         VALUES ('lost', 'OrderPaid', '{}', 'NEW', 'gone', {now}, {now})",
+    )
+    .await;
+    browser.shows(NEW).await;
+
+    for text in OLD {
+        browser.shows(text).await;
+    }
+    browser.press(":42").await;
+    assert_eq!(
+        browser.until("[window.isSamePage, document.activeElement.value]").await,
+        json!([true, "order:42"])
+    );
+    deployment.run("DELETE FROM outbox_event WHERE event_id = 'lost'").await;
+    browser.until(&format!("!document.body.innerText.includes('{NEW}')")).await;
 }
 
 async fn check_charts(browser: &Browser, home: &str) {

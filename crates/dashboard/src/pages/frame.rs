@@ -137,13 +137,15 @@ fn render_outages(visit: &Visit<'_>) -> Markup {
                 "进程没有响应，或会话已结束。以下数字已过时。",
             )))
         }
-        @for (place, since) in outages {
-            @let (long, since) = (format_duration(unix_time().saturating_sub(since).as_secs_f64()), printed_time(since));
-            @let line = visit.say(
-                format!("{place} has been unavailable since {since} ({long})."),
-                format!("{place} 自 {since} 起无法连接，已持续 {long}。"),
-            );
-            (Level::Bad.notice(visit.live_value(format!("away {place}"), line)))
+        div #outages data-notices {
+            @for (place, since) in outages {
+                @let (long, since) = (format_duration(unix_time().saturating_sub(since).as_secs_f64()), printed_time(since));
+                @let line = visit.say(
+                    format!("{place} has been unavailable since {since} ({long})."),
+                    format!("{place} 自 {since} 起无法连接，已持续 {long}。"),
+                );
+                (Level::Bad.notice(visit.live_value(format!("away {place}"), line)))
+            }
         }
     }
 }

@@ -5,7 +5,8 @@
 //! histogram is a recent mean. `figures.sum` selects by label values in their order, and `*` matches any. For
 //! example, the labels of `PUBLISHES` are the outbox, the destination and the outcome.
 //!
-//! `assets/script.js` polls [`serve_live_values`] to update the numbers without a reload.
+//! `assets/script.js` polls [`serve_live_values`] to update the numbers without a reload. A new value, such as a new
+//! problem, reloads the page. While the user types, the script replaces only the elements with `data-notices`.
 
 use std::collections::BTreeMap;
 
@@ -35,8 +36,10 @@ pub fn show(visit: &Visit<'_>) -> HttpReply {
     let figures = dashboard.board.figures();
     let reports = lock(&dashboard.verification).clone();
     let content = html! {
-        (problems::render_all(visit))
-        (verification::render(visit, &reports))
+        div #problems data-notices {
+            (problems::render_all(visit))
+            (verification::render(visit, &reports))
+        }
         (charts::render_section(visit))
         h2 { (visit.say("Now", "当前")) }
         div.steps {
