@@ -5,7 +5,7 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search`, `by_id` and `keys` find the events. `judge`, `applied`, `marker_age`, `provider`, `push` and `handler`
+//! `search`, `by_id`, `keys` and `history` find the events. `judge`, `applied`, `marker_age`, `provider`, `push` and `handler`
 //! interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
 //! sums them up. `links` has the records that the lines refer to.
 //!
@@ -35,6 +35,7 @@ use crate::reconcile::records::KEEPS_NO_RECORDS;
 mod applied;
 mod by_id;
 mod handler;
+pub mod history;
 pub(crate) mod judge;
 mod keys;
 pub mod links;
@@ -58,8 +59,6 @@ const ATTEMPTS_MAX: u32 = 10;
 pub struct Tracer<'p> {
     pub places: &'p Places,
     pub contents: Contents,
-    /// Number of rows per status that a search reads if there is no index.
-    pub depth: u32,
 }
 
 /// Whether the user may see compared values, which come from payloads.
@@ -104,6 +103,13 @@ impl Tracer<'_> {
     pub async fn id_or_key(self, text: &str) -> Report {
         let mut report = Report::default();
         search::by_id_or_key(self, &mut report, text).await;
+        report
+    }
+
+    /// Traces the event with this id, and also the events with this business key.
+    pub async fn id_and_key(self, text: &str) -> Report {
+        let mut report = Report::default();
+        search::by_id_and_key(self, &mut report, text).await;
         report
     }
 

@@ -8,7 +8,6 @@ use consign_operations::places::Places;
 use consign_operations::trace::readable::make_readable;
 use consign_operations::trace::{Contents, Tracer};
 use consign_socket::lookup;
-use consign_store::trace::SEARCHED_MAX;
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -36,7 +35,7 @@ pub struct Arguments {
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let places = Places::open(&Arc::new(arguments.config.load()?), lookup::trace_timeout()).await;
-    let tracer = Tracer { places: &places, contents: Contents::Shown, depth: SEARCHED_MAX };
+    let tracer = Tracer { places: &places, contents: Contents::Shown };
     let mut report = match (&arguments.id, &arguments.aggregate) {
         (_, Some(aggregate)) => tracer.aggregate(aggregate).await,
         (id, None) => tracer.id_or_key(id.as_deref().unwrap_or_default()).await,

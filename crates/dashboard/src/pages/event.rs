@@ -28,14 +28,11 @@ use super::{dead, frame, other_services, payload, search};
 use crate::lock;
 use crate::reply::HttpReply;
 
-/// Rows searched per status. Lower than for `consign trace`, because a page runs two searches.
-pub const DEPTH: u32 = 4000;
-
 /// Renders the trace, followed by the payload and the actions of each outbox row that has this id.
 pub async fn show(visit: &Visit<'_>) -> PageResult {
     let id = requested_id(visit)?;
     let places = open_places(visit).await;
-    let mut report = Tracer { places: &places, contents: visit.contents(), depth: DEPTH }.id_or_key(id).await;
+    let mut report = Tracer { places: &places, contents: visit.contents() }.id_or_key(id).await;
     if !search::has_trace(&report, id) && report.facts.iter().all(|fact| fact.evidence == Evidence::Missing) {
         let content = html! {
             p.notice {
@@ -63,7 +60,12 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         }
     }
 
-    let content = html! { (render_facts(visit, &report, id)) @for row in rows { (row) } (equivalent_command(visit, &["trace", "--", id])) };
+    let content = html! {
+        @if report.is_partial() { (search::render_partial_notice(visit, id)) }
+        (render_facts(visit, &report, id))
+        @for row in rows { (row) }
+        (equivalent_command(visit, &["trace", "--", id]))
+    };
     Ok(frame::page(visit, id, &content))
 }
 

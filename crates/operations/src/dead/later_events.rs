@@ -98,7 +98,7 @@ async fn find_applied_event(
         let Some(aggregate) = &own.aggregate.id else { continue };
 
         let searched =
-            table.search(Sought::Aggregate(aggregate), ROWS_SEARCHED_MAX, EVENTS_CHECKED_MAX).await?;
+            table.search(Sought::Aggregate(aggregate), Some(ROWS_SEARCHED_MAX), EVENTS_CHECKED_MAX).await?;
         let ids: Vec<&str> = searched.events.iter().map(String::as_str).chain([own.id.as_str()]).collect();
         let sequences = read_sequences(&table, &ids).await?;
         let sender = Sender {

@@ -116,7 +116,7 @@ impl Fact {
 
 impl Gap {
     /// Returns whether the fact is unknown because a lookup failed.
-    pub(crate) const fn is_failed_lookup(&self) -> bool {
+    pub const fn is_failed_lookup(&self) -> bool {
         matches!(self.reason, Reason::Unavailable | Reason::TimedOut | Reason::BadSchema)
     }
 }
@@ -213,6 +213,11 @@ impl Report {
             && !self.unknown.iter().any(Gap::is_failed_lookup)
     }
 
+    /// Returns whether a search has left out older events.
+    pub fn is_partial(&self) -> bool {
+        self.unknown.iter().any(|gap| gap.reason == Reason::NotSearched)
+    }
+
     pub fn add(&mut self, other: Self) {
         self.facts.extend(other.facts);
         self.unknown.extend(other.unknown);
@@ -237,6 +242,10 @@ impl Report {
     /// Formats the verdict, the steps and the gaps of each event. Several events get a summary first.
     pub fn text(&self) -> String {
         let mut paragraphs = Vec::new();
+        if self.is_partial() {
+            paragraphs.push("partial search: older events were left out, so more may match\n".to_owned());
+        }
+
         let events: BTreeSet<&str> = self.facts.iter().map(|fact| fact.event.as_str()).collect();
         if events.len() > 1 {
             let open = events.iter().filter(|event| !TraceVerdict::of(self, event).is_done()).count();

@@ -13,12 +13,13 @@ use consign_store::trace::{Searched, Sought};
 use futures_util::future::join_all;
 
 use super::by_id::{EventLookup, FailedLookups, days, deletion, trace_event, trace_without_key};
+use super::history::{HistorySearch, NEWEST_ROWS};
 use super::keys::{self, RecordsOfKey};
 use super::links::LinkTarget;
 use super::report::Report;
 use super::report::{Evidence, Handoff, Reason, TraceLines};
 use super::{Tracer, markers_kept};
-use crate::places::{Answer, Places, Sender, query};
+use crate::places::{Answer, Places, QueryError, Sender, query};
 
 /// Maximum number of events traced per aggregate or key, newest first.
 const EVENTS_MAX: u32 = 20;
@@ -29,8 +30,13 @@ pub const DUE_BEFORE: &str = "events due before ";
 /// Traces the newest events of an aggregate.
 pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &str) {
     let search = OutboxSearch::run(tracer, Sought::Aggregate(aggregate)).await;
-    search.report_limits(&mut TraceLines::of(aggregate, report));
-    search.failures.report(tracer.places, &mut TraceLines::of(aggregate, report));
+    let lines = &mut TraceLines::of(aggregate, report);
+    if search.events().is_empty() {
+        search.report_absence(lines);
+    }
+    search.report_limits(lines);
+    search.failures.report(tracer.places, lines);
+
     for event_id in search.events() {
         let lookup = trace_without_key(tracer, report, event_id).await;
         if lookup != EventLookup::Traced {
@@ -42,26 +48,48 @@ pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &s
 /// Traces the event with the id `text`. If there is none, treats `text` as a business key, and traces every
 /// event that a marker, a conflict or an outbox row connects with it.
 pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
+    let lookup = by_id(tracer, report, text).await;
+    if matches!(lookup, EventLookup::Absent | EventLookup::Failed) {
+        by_key(tracer, report, text, lookup).await;
+    }
+}
+
+/// Like [`by_id_or_key`], and treats `text` as a business key even if it is an event id.
+pub async fn by_id_and_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
+    let lookup = by_id(tracer, report, text).await;
+    by_key(tracer, report, text, lookup).await;
+}
+
+async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> EventLookup {
     // Also accept the forms that `consign dead list` prints: outbox:EVENT_ID and outbox/NAME:EVENT_ID.
     let letter = text.split_once(':').filter(|(side, _)| side.split('/').next() == Some("outbox"));
-    let mut is_id_absent = true;
+    let mut result = EventLookup::Absent;
     for event_id in [Some(text), letter.map(|(_, event_id)| event_id)].into_iter().flatten() {
         match trace_without_key(tracer, report, event_id).await {
             // `text` is an event id. If its row was deleted, the report still has its attempts.
-            EventLookup::Traced | EventLookup::RowGone => return,
+            found @ (EventLookup::Traced | EventLookup::RowGone) => return found,
             EventLookup::Absent => {}
-            EventLookup::Failed => is_id_absent = false,
+            EventLookup::Failed => result = EventLookup::Failed,
         }
     }
+    result
+}
+
+/// `as_id` is the result of looking `text` up as an event id.
+async fn by_key(tracer: Tracer<'_>, report: &mut Report, text: &str, as_id: EventLookup) {
     let key_records = keys::look_up(tracer.places, text).await;
     let search = OutboxSearch::run(tracer, Sought::Key(text)).await;
-    let events = distinct_events(&key_records, &search.events());
+    let mut events = distinct_events(&key_records, &search.events());
+    if matches!(as_id, EventLookup::Traced | EventLookup::RowGone) {
+        events.retain(|event_id| event_id != text);
+    }
     for event_id in &events {
         trace_with_key(tracer, report, event_id, text, &key_records).await;
     }
 
     let lines = &mut TraceLines::of(text, report);
     report_markers_without_event(lines, text, &key_records);
+    search.report_limits(lines);
     search.failures.report(tracer.places, lines);
     for keyed in &key_records {
         if let Err(failure) = &keyed.answer {
@@ -71,8 +99,8 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     if events.is_empty() {
         // After a failed lookup, the event may exist although the other tables lack this text.
         let is_key_absent = key_records.iter().all(|keyed| keyed.answer.is_ok() && keyed.marker().is_none());
-        if is_id_absent && is_key_absent && search.failures.is_empty() {
-            search.report_limits(lines);
+        if as_id == EventLookup::Absent && is_key_absent && search.failures.is_empty() {
+            search.report_absence(lines);
             report_absent_key(lines, &key_records);
         }
         tracer.report_unreadable_configs(lines);
@@ -176,26 +204,24 @@ fn report_absent_key(lines: &mut TraceLines<'_>, key_records: &[RecordsOfKey<'_>
 struct OutboxSearch<'a> {
     places: &'a Places,
     sought: Sought<'a>,
-    depth: u32,
     answers: Vec<(&'a Sender, Searched)>,
     failures: FailedLookups,
 }
 
 impl<'a> OutboxSearch<'a> {
-    async fn run(Tracer { places, depth, .. }: Tracer<'a>, sought: Sought<'a>) -> Self {
-        let queries = places.senders.iter().map(|sender| async move {
-            let answer: Answer<Searched> = match &sender.store {
-                Ok(store) => query(store.search(sought, depth, EVENTS_MAX)).await,
-                Err(failure) => Err(failure.clone()),
+    async fn run(Tracer { places, .. }: Tracer<'a>, sought: Sought<'a>) -> Self {
+        let queries = places.senders.iter().map(|sender| search_outbox(sender, sought));
+        let mut search = Self { places, sought, answers: Vec::new(), failures: FailedLookups::default() };
+        for (sender, answer) in places.senders.iter().zip(join_all(queries).await) {
+            let failure = match answer {
+                Ok((found, failure)) => {
+                    search.answers.push((sender, found));
+                    failure
+                }
+                Err(failure) => Some(failure),
             };
-            (sender, answer)
-        });
-        let mut search =
-            Self { places, sought, depth, answers: Vec::new(), failures: FailedLookups::default() };
-        for (sender, answer) in join_all(queries).await {
-            match answer {
-                Ok(found) => search.answers.push((sender, found)),
-                Err(failure) => search.failures.add(sender, failure),
+            if let Some(failure) = failure {
+                search.failures.add(sender, failure);
             }
         }
         search
@@ -205,36 +231,51 @@ impl<'a> OutboxSearch<'a> {
         self.answers.iter().flat_map(|(_, found)| &found.events).map(String::as_str).collect()
     }
 
-    /// Reports the outboxes without a match, and the rows that were not searched.
-    fn report_limits(&self, lines: &mut TraceLines<'_>) {
-        let depth = self.depth;
-        let (column, what) = match self.sought {
-            Sought::Aggregate(_) => ("aggregate_id", "aggregate_id"),
-            Sought::Key(_) => ("business_key", "event_id or business_key"),
+    /// Reports that no row matches, for each outbox that was searched completely.
+    fn report_absence(&self, lines: &mut TraceLines<'_>) {
+        let what = match self.sought {
+            Sought::Aggregate(_) => "aggregate_id",
+            Sought::Key(_) => "event_id or business_key",
         };
-
-        for (sender, found) in &self.answers {
+        for (sender, _) in self.answers.iter().filter(|(_, found)| found.back_to.is_none()) {
             let here = (Handoff::Intent, sender.name.as_str());
             let mut lines = lines.with_owner(self.places.owner(&sender.name));
-            if found.events.is_empty() {
-                let text = format!("no row has this {what}; {}", deletion(&sender.outbox));
-                if sender.outbox.append_only.is_some() {
-                    lines.unknown(here, Reason::RowGone, &text);
-                } else {
-                    lines.fact(here, Evidence::Missing, None, text);
-                }
+            let text = format!("no row has this {what}; {}", deletion(&sender.outbox));
+            if sender.outbox.append_only.is_some() {
+                lines.unknown(here, Reason::RowGone, &text);
+            } else {
+                lines.fact(here, Evidence::Missing, None, text);
             }
+        }
+    }
 
+    /// Reports the events that were not traced, and the rows that were not searched.
+    fn report_limits(&self, lines: &mut TraceLines<'_>) {
+        let column = match self.sought {
+            Sought::Aggregate(_) => "aggregate_id",
+            Sought::Key(_) => "business_key",
+        };
+        for (_, found) in &self.answers {
             if found.more {
                 let why = format!("only the newest {EVENTS_MAX} events are traced");
                 lines.gap("earlier events", Reason::NotSearched, why);
             }
             if let Some(date) = &found.back_to {
                 let why = format!(
-                    "{column} has no index, so only the newest {depth} rows of each status were searched"
+                    "{column} has no index, and reading the whole table failed, so only the newest {NEWEST_ROWS} rows \
+                     of each status were searched"
                 );
                 lines.gap(format!("{DUE_BEFORE}{date}"), Reason::NotSearched, why);
             }
         }
     }
+}
+
+/// Returns the matches in one outbox, and the error that has left its older rows unsearched.
+async fn search_outbox(sender: &Sender, sought: Sought<'_>) -> Answer<(Searched, Option<QueryError>)> {
+    let search =
+        HistorySearch { store: sender.store.as_ref().map_err(Clone::clone)?, sought, limit: EVENTS_MAX };
+    let mut found = query(search.read_newest()).await?;
+    let failure = search.complete(&mut found).await.err();
+    Ok((found, failure))
 }

@@ -10,9 +10,6 @@ use consign_core::event::Event;
 use consign_core::guard::Progress;
 use consign_core::operation::StoredMarker;
 
-/// Maximum number of rows per status that a search should examine without an index.
-pub const SEARCHED_MAX: u32 = 20_000;
-
 /// An outbox row with its current state.
 #[derive(Clone, Debug)]
 pub struct TracedEvent {

@@ -1,11 +1,20 @@
 //! The dashboard's filters and its search box.
 
-use crate::harness::{Child, Deployment};
+use std::collections::BTreeSet;
+
+use crate::harness::command::{run_command, run_with_variables};
+use crate::harness::{Child, Deployment, assert_contains};
 use crate::metrics::LISTEN;
 use crate::web::{Client, quoted};
 
-super::on_both! { filters_and_searches_find_exactly_the_matching_rows }
-super::on_postgres! { filters_and_searches_find_exactly_the_matching_rows }
+super::on_both! {
+    filters_and_searches_find_exactly_the_matching_rows
+    an_aggregate_or_a_key_is_found_in_all_retained_history
+}
+super::on_postgres! {
+    filters_and_searches_find_exactly_the_matching_rows
+    an_aggregate_or_a_key_is_found_in_all_retained_history
+}
 
 async fn filters_and_searches_find_exactly_the_matching_rows(deployment: Deployment) {
     deployment.append_config(LISTEN);
@@ -58,5 +67,96 @@ async fn filters_and_searches_find_exactly_the_matching_rows(deployment: Deploym
         ids.sort_unstable();
         assert_eq!(listed, ids, "{path}");
         assert!(page.contains(text) && !page.contains("missing"), "{path}: {page}");
+    }
+}
+
+/// Inserts so many events that `e-1` is not among the newest rows. It has the aggregate 150000 and the key `old-key`.
+async fn insert_long_history(deployment: &Deployment) {
+    deployment.insert_history(4_100).await;
+    deployment
+        .run(
+            "UPDATE outbox_event SET available_at = {now} WHERE event_id <> 'e-1';
+         UPDATE outbox_event SET aggregate_id = '150000', business_key = 'old-key' WHERE event_id = 'e-1'",
+        )
+        .await;
+}
+
+async fn an_aggregate_or_a_key_is_found_in_all_retained_history(deployment: Deployment) {
+    insert_long_history(&deployment).await;
+    let program = Child::monitored("dashboard", &deployment.config, &[]);
+    let client = Client::of(&program).await;
+
+    for (arguments, first_line) in [
+        (&["trace", "--aggregate", "150000"][..], "e-1: "),
+        (&["trace", "old-key"], "e-1: "),
+        (&["trace", "--aggregate", "150001"], "150001: not found"),
+    ] {
+        let traced = run_command(arguments, &deployment.config).stdout;
+        assert!(traced.starts_with(first_line), "{traced}");
+    }
+    let page = client.get("/search?q=150000").await.body;
+    assert!(page.contains("/event?id=e-1\"") && !page.contains("partial"), "{page}");
+    assert_eq!(client.get("/search?q=old-key").await.header("location"), "/event?id=e-1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_search_whose_scan_times_out_begins_by_saying_so_and_never_reports_absence() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    insert_long_history(&deployment).await;
+
+    for arguments in [&["trace", "--aggregate", "150000"][..], &["trace", "old-key"]] {
+        let runs = (1..20).map(|nth| {
+            run_with_variables(
+                arguments,
+                &deployment.config,
+                &[("CONSIGN_READ_FAULT", &format!("timeout@{nth}"))],
+            )
+        });
+        let mut runs = runs.inspect(|run| assert!(!run.stdout.contains("not found"), "{}", run.stdout));
+        let partial = runs.find(|run| run.stdout.starts_with("partial search: ")).unwrap();
+        assert!(partial.code == 3 && !partial.stdout.contains("no row has"), "{}", partial.stdout);
+    }
+
+    let program = Child::monitored("dashboard", &deployment.config, &[]);
+    let client = Client::of(&program).await;
+    // The page's reads run concurrently, so their order varies. If only the scan for the key fails, the one for the
+    // aggregate still finds the event.
+    let mut has_event = BTreeSet::new();
+    for nth in (1..25).cycle().take(1000) {
+        let page = client.get(&format!("/search?q=150000&read_fault=timeout@{nth}")).await.body;
+        assert!(!page.contains("Nothing was found"), "{page}");
+        let first_line = page.split_once("</h1>").unwrap().1.split_once("</p>").unwrap().0;
+        has_event.extend(first_line.contains("This search is partial").then(|| page.contains("id=e-1\"")));
+        if has_event.len() == 2 {
+            return;
+        }
+    }
+    panic!("expected each of the two scans to fail: {has_event:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_text_with_several_readings_shows_each() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    for (id, order) in [("77", 5), ("first", 77), ("second", 77), ("88", 6), ("keyed", 7), ("shipped", 8)] {
+        deployment.insert_payment(id, order, 7, 10).await;
+    }
+    deployment
+        .run(
+            "UPDATE outbox_event SET business_key = '88' WHERE event_id = 'keyed';
+         UPDATE outbox_event SET business_key = 'delivery:1' WHERE event_id = 'shipped'",
+        )
+        .await;
+    let program = Child::monitored("dashboard", &deployment.config, &[]);
+    let client = Client::of(&program).await;
+
+    for (text, readings) in [
+        ("77", &["/event?id=77", "of this aggregate", "/event?id=first", "/event?id=second"][..]),
+        ("88", &["/event?id=88", "/event?id=keyed"]),
+        ("delivery:1", &["/delivery/1", "/event?id=shipped"]),
+    ] {
+        assert_contains(&client.get(&format!("/search?q={text}")).await.body, readings);
+    }
+    for (text, page) in [("first", "/event?id=first"), ("delivery:2", "/delivery/2")] {
+        assert_eq!(client.get(&format!("/search?q={text}")).await.header("location"), page);
     }
 }

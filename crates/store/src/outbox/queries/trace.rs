@@ -11,6 +11,7 @@ use futures_util::FutureExt;
 
 use crate::driver::catalog::has_own_table;
 use crate::driver::database::Backend;
+use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::flag::{Flag, status_flags};
@@ -20,7 +21,7 @@ use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::attempts::has_inline_columns;
 use crate::outbox::relay::claim::decode_row;
 use crate::outbox::row::StoredRow;
-use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SEARCH, EVENT_TRACE};
+use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SCAN, EVENT_SEARCH, EVENT_TRACE};
 use crate::table::mapping::STATUSES;
 
 impl<D: Backend> Outbox<D> {
@@ -71,9 +72,14 @@ impl<D: Backend> Outbox<D> {
         reading.await
     }
 
-    /// Returns the newest `limit` events of an aggregate or business key. Without an index, only the newest
-    /// `depth` rows of each status are searched.
-    pub async fn search(&self, sought: Sought<'_>, depth: u32, limit: u32) -> Result<Searched, StoreError> {
+    /// Returns the newest `limit` events of an aggregate or business key. Without an index, it searches the newest
+    /// `depth` rows of each status, or the whole table if `depth` is `None`.
+    pub async fn search(
+        &self,
+        sought: Sought<'_>,
+        depth: Option<u32>,
+        limit: u32,
+    ) -> Result<Searched, StoreError> {
         if let Some(source_rows) = &self.source_rows {
             return source_rows.search(sought, depth, limit).await;
         }
@@ -97,13 +103,32 @@ impl<D: Backend> Outbox<D> {
                     indexes.iter().any(|index| !index.partial && index.columns().first() == Some(&actual));
 
                 let mut found = SearchHits::default();
+                let wanted = limit.saturating_add(1);
+                let Some(depth) = (if indexed { Some(wanted) } else { depth }) else {
+                    // Unlike `search_query`, this fails if an old row cannot be read, instead of finding nothing.
+                    let flags = [(Flag::BY_KEY, by_key)];
+                    let text = Sql::with_flags(
+                        outbox.dialect(),
+                        EVENT_SCAN,
+                        &prepared.names,
+                        &prepared.shape,
+                        flags,
+                    );
+                    let select = query(&text).set("value", &value).set("limit", wanted);
+                    found.add(&select.fetch_all(session).await?, &prepared)?;
+                    return Ok(found.keep_newest(limit));
+                };
+
                 // With an index, one query covers all statuses.
                 for &status in if indexed { &STATUSES[..1] } else { &STATUSES[..] } {
                     let flags = [(Flag::BY_KEY, by_key), (Flag::INDEXED, indexed)];
                     let flags = flags.into_iter().chain(status_flags(status));
                     let select = outbox.search_query(EVENT_SEARCH, &prepared, flags).set("value", &value);
-                    let select = select.set("depth", depth).set("limit", limit.saturating_add(1));
-                    found.add(&select.fetch_all(session).await?, &prepared, depth)?;
+                    let rows = select.set("depth", depth).set("limit", wanted).fetch_all(session).await?;
+                    found.add(&rows, &prepared)?;
+                    if !indexed {
+                        found.record_depth(&rows, depth)?;
+                    }
                 }
                 Ok(found.keep_newest(limit))
             }
@@ -191,14 +216,19 @@ struct SearchHits {
 }
 
 impl SearchHits {
-    /// Adds the result of one query. Each row also has the number of rows scanned, and the oldest time among them.
-    /// If nothing matches, a single row without an id has only those.
-    fn add(&mut self, rows: &[Row], prepared: &Prepared, depth: u32) -> Result<(), sqlx::Error> {
+    /// Adds the matches of one query.
+    fn add(&mut self, rows: &[Row], prepared: &Prepared) -> Result<(), sqlx::Error> {
         for row in rows {
             if let Some(id) = prepared.ids.find(row, "event_id")? {
                 self.events.push((row.get("due_at")?, id));
             }
         }
+        Ok(())
+    }
+
+    /// Records whether a query has stopped at `depth`. Each row has the number of rows scanned, and the oldest time
+    /// among them. If nothing matches, a single row without an id has only those.
+    fn record_depth(&mut self, rows: &[Row], depth: u32) -> Result<(), sqlx::Error> {
         let Some(row) = rows.first() else { return Ok(()) };
         if row.get::<i64>("rows_read")? >= i64::from(depth) {
             self.back_to = self.back_to.take().max(row.get("oldest")?);

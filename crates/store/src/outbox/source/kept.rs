@@ -259,7 +259,7 @@ impl KeptRows {
     pub(crate) fn search<'a>(
         &'a self,
         sought: Sought<'a>,
-        depth: u32,
+        depth: Option<u32>,
         limit: u32,
     ) -> StoreFuture<'a, Searched> {
         Box::pin(async move {

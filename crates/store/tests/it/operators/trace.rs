@@ -6,7 +6,7 @@ use consign_core::event::EventId;
 use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::{DeadDelivery, InboxStore, ParkDelivery, Parking};
 use consign_store::criteria::{Count, Criteria};
-use consign_store::trace::{SEARCHED_MAX, Sought, TracedDelivery, TracedKey};
+use consign_store::trace::{Sought, TracedDelivery, TracedKey};
 
 use super::{message, parked};
 use crate::site::{Place, Site};
@@ -38,6 +38,7 @@ async fn a_row_is_reported_as_a_relay_reads_it_with_or_without_optional_columns(
 }
 
 async fn a_search_without_an_index_reports_how_far_back_it_went(place: Place) {
+    const DEPTH: u32 = 20_000;
     let site = Site::migrated(place).await;
     // 30,000 sent events, a microsecond apart.
     let due = "CONCAT('2026-01-01 00:00:00.', 100000 + n)";
@@ -56,16 +57,21 @@ async fn a_search_without_an_index_reports_how_far_back_it_went(place: Place) {
     let sought = [Sought::Aggregate("7"), Sought::Key("7")];
 
     for sought in sought {
-        let found = outbox.search(sought, SEARCHED_MAX, 20).await.unwrap();
+        let found = outbox.search(sought, Some(DEPTH), 20).await.unwrap();
         assert_eq!(
             found.events,
             ["29987", "14997"],
             "{sought:?}: the third match is older than the searched range"
         );
-        let oldest = 100_000 + 30_000 - SEARCHED_MAX;
+        let oldest = 100_000 + 30_000 - DEPTH;
         assert_eq!(found.back_to, Some(format!("2026-01-01 00:00:00.{oldest}")), "{sought:?}");
+
+        let all = outbox.search(sought, None, 20).await.unwrap();
+        assert_eq!((all.events.join(" "), all.more, all.back_to), ("29987 14997 7".into(), false, None));
+        let newest = outbox.search(sought, None, 1).await.unwrap();
+        assert_eq!((newest.events, newest.more), (vec!["29987".to_owned()], true));
     }
-    let newest = outbox.search(sought[0], SEARCHED_MAX, 1).await.unwrap();
+    let newest = outbox.search(sought[0], Some(DEPTH), 1).await.unwrap();
     assert_eq!((newest.events, newest.more), (vec!["29987".to_owned()], true));
     let mut criteria = Criteria::new("SENT");
     criteria.key = Some("14989".into());
@@ -87,10 +93,10 @@ async fn a_search_without_an_index_reports_how_far_back_it_went(place: Place) {
     site.run("CREATE INDEX by_aggregate ON outbox_event (aggregate_id)").await;
     site.run("CREATE INDEX by_key ON outbox_event (business_key)").await;
     for sought in sought {
-        let found = outbox.search(sought, SEARCHED_MAX, 20).await.unwrap();
+        let found = outbox.search(sought, Some(DEPTH), 20).await.unwrap();
         assert_eq!((found.events.len(), found.more, found.back_to), (3, false, None), "{sought:?}");
     }
-    assert_eq!(outbox.search(Sought::Key("no\0ne"), SEARCHED_MAX, 20).await.unwrap().events, [""; 0]);
+    assert_eq!(outbox.search(Sought::Key("no\0ne"), Some(DEPTH), 20).await.unwrap().events, [""; 0]);
 }
 
 async fn a_message_is_found_by_its_key_and_its_content(place: Place) {

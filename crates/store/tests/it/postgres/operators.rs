@@ -31,7 +31,7 @@ async fn input_that_a_column_cannot_hold_finds_nothing() {
         let dead = DeadFilter { event_type: Some(kind.into()), destination, ..DeadFilter::default() };
         let replay = ReplayFilter { aggregate: Some(id.into()), ..ReplayFilter::default() };
         let counts = [
-            outbox.search(Sought::Aggregate(id), 9, 9).await.unwrap().events.len(),
+            outbox.search(Sought::Aggregate(id), Some(9), 9).await.unwrap().events.len(),
             outbox.trace(&EventId::stored(id)).await.unwrap().iter().count(),
             outbox.dead(&dead).await.unwrap().len(),
             outbox.replay_page(&replay, None, 9).await.unwrap().last.iter().count(),

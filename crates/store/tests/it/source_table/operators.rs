@@ -41,7 +41,8 @@ async fn counts_traces_and_scans_cover_both_tables(place: Place) {
         let traced = outbox.trace(&EventId::stored(id)).await.unwrap().expect(id);
         assert_eq!((&*traced.status, traced.sent_at.is_some()), (status, status == "SENT"), "{id}");
     }
-    let mut found = outbox.search(Sought::Aggregate("a"), 100, 9).await.unwrap().events;
+    let mut found = outbox.search(Sought::Aggregate("a"), Some(100), 9).await.unwrap().events;
+    assert_eq!(outbox.search(Sought::Aggregate("a"), None, 9).await.unwrap().events, found);
     found.sort();
     assert_eq!(found, ["a1", "a2", "a3", "a4"]);
     assert_eq!(outbox.find_by_prefix("b", None, 9).await.unwrap().items.len(), 2);
