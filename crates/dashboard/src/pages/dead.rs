@@ -10,6 +10,7 @@ use consign::metrics::catalog::DEAD_QUEUE_MESSAGES;
 use consign_config::parts::missing_schema;
 use consign_config::parts::store::for_each_outbox;
 use consign_config::{Config, OutboxConfig};
+use consign_core::failure::FailureReason;
 use consign_core::ports::StoreError;
 use consign_operations::dead::{Letter, LetterId, Verb, find, notes_on_queues};
 use consign_operations::dead_topic::DeadTopic;
@@ -216,9 +217,10 @@ fn owner_name<'a>(config: &'a Config, letter: &'a Letter) -> &'a str {
     }
 }
 
-/// Strips the numbers from a reason, so that similar reasons form one group.
-fn reason_pattern(reason: &str) -> Vec<&str> {
-    reason.split(|character: char| character.is_ascii_digit()).filter(|words| !words.is_empty()).collect()
+/// Strips the numbers from a reason, so that similar reasons form one group. An HTTP status is a cause, and is kept.
+fn reason_pattern(reason: &str) -> (Vec<&str>, Option<u16>) {
+    let words = reason.split(|character: char| character.is_ascii_digit()).filter(|words| !words.is_empty());
+    (words.collect(), FailureReason::parse(reason).root_cause().http_status())
 }
 
 /// Renders one group as a form, with a checkbox for each dead letter. Each comes with the time to show.

@@ -31,14 +31,14 @@ pub async fn read_criteria(
     status: &'static str,
 ) -> Result<Criteria, PageError> {
     let mut criteria = Criteria::new(status);
-    criteria.event_type = read_parameter(visit, "type")?.map(str::to_owned);
-    criteria.key = read_parameter(visit, "key")?.map(str::to_owned);
+    criteria.event_type = read_name(visit, "type")?.map(str::to_owned);
+    criteria.key = read_name(visit, "key")?.map(str::to_owned);
     criteria.error = read_parameter(visit, "error")?.map(str::to_owned);
     criteria.destination =
-        read_parameter(visit, "destination")?.map(|name| DestinationFilter::new(name, &visit.config.routes));
+        read_name(visit, "destination")?.map(|name| DestinationFilter::new(name, &visit.config.routes));
 
     // In an outbox, the name of a consumer selects its pushes.
-    if let Some(name) = read_parameter(visit, "destination")?
+    if let Some(name) = read_name(visit, "destination")?
         && outbox.is_some()
         && !visit.config.destinations.contains_key(&DestinationName::new(name))
         && !push_outboxes(visit.config, name).is_empty()
@@ -48,7 +48,7 @@ pub async fn read_criteria(
 
     for (name, time) in [("from", &mut criteria.from), ("to", &mut criteria.to)] {
         let Some(text) = read_parameter(visit, name)? else { continue };
-        let parse = if name == "to" { When::parse_end } else { When::parse_start };
+        let parse = if name == "to" { parse_end } else { When::parse_start };
         let when = parse(text.trim()).map_err(|form| {
             let chinese = format!(
                 "{name} 不是有效的时间：请写 1h、7d 或 2026-03-01T12:30:00Z。不带时区的时间按数据库时区解释。"
@@ -63,6 +63,16 @@ pub async fn read_criteria(
         *time = Some(when.in_database(&database).await?);
     }
     Ok(criteria)
+}
+
+/// Parses the end of a period. A date without a time includes its whole day.
+fn parse_end(text: &str) -> Result<When, &'static str> {
+    When::parse_end(&format!("{text} 23:59:59.999999")).or_else(|_| When::parse_end(text))
+}
+
+/// Returns a parameter without the spaces that are often copied with a name.
+fn read_name<'v>(visit: &'v Visit<'_>, name: &'static str) -> Result<Option<&'v str>, PageError> {
+    Ok(read_parameter(visit, name)?.map(str::trim).filter(|text| !text.is_empty()))
 }
 
 /// Returns a parameter, or fails if it is too long or has a NUL, which PostgreSQL cannot compare.

@@ -4,6 +4,7 @@
 //! use the broker: it parks the message in the database, where the consumer finds it. `record.rs` writes the dead
 //! letters.
 
+use consign_core::json::Json;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
@@ -52,6 +53,9 @@ impl<D: Backend> Inbox<D> {
         let text =
             Sql::own_with_flags(dialect, DEAD_DELIVERY_SELECT, flags.into_iter().chain(criteria.flags()));
         let select = criteria.bind(query(&text)).set("after_id", after).set("edge_id", edge);
+        // Only the stored headers, which are canonical JSON, name the message's aggregate.
+        let aggregate = Json::Text(criteria.key.clone().unwrap_or_default()).canonical();
+        let select = select.set("aggregate_header", format!("\"consign-aggregate-id\":{aggregate}"));
         // One extra row shows whether another page follows.
         let select = select.set("bytes_max", 0).set("limit", limit.saturating_add(1)).once();
         Ok(Page::new(store.list(select, decode_dead_letter).await?, limit, edge, |last| Some(last.id)))

@@ -25,7 +25,9 @@ async fn filters_and_searches_find_exactly_the_matching_rows(deployment: Deploym
              available_at = {now} WHERE event_id IN ('e-3', 'e-4');
          INSERT INTO consign_dead_delivery (consumer_name, content_digest, business_key, message_type, source, reason,
              payload, payload_bytes, count, first_seen_at, last_seen_at)
-         VALUES ('points-award', 'd', 'k', 'Refunded', 'q', 'see `consign doctor`', '', 0, 1, {now}, {now})",
+         VALUES ('points-award', 'd', 'k', 'Refunded', 'q', 'see `consign doctor`', '', 0, 1, {now}, {now});
+         UPDATE consign_dead_delivery SET headers = '{\"consign-aggregate-id\":\"31\"}';
+         UPDATE outbox_event SET available_at = '2001-02-03 12:00:00.000000' WHERE event_id = 'e-2'",
     )
     .await;
     let program = Child::start("dashboard", &deployment.config, &[]);
@@ -46,6 +48,11 @@ async fn filters_and_searches_find_exactly_the_matching_rows(deployment: Deploym
         (&format!("/search?q={}", "x".repeat(1025)), "", "at most 1024 characters"),
         ("/dead?type=Refunded", "e-3 1", "see <code>consign doctor"),
         ("/dead?destination=points-award&key=k&from=1h", "1", "cause: 1<"),
+        ("/dead?type=Refunded+", "e-3 1", "cause: 2<"),
+        ("/dead?key=31", "1", "cause: 1<"),
+        ("/dead?key=3", "e-3", "cause: 1<"),
+        ("/dead?from=2001-02-03&to=2001-02-03", "e-2", "cause: 1<"),
+        ("/dead?to=2001-02-03+11:00", "", "No dead letters match"),
         ("/dead?destination=bank", "e-3", "required for: Discard"),
         ("/dead?error=%25&to=30d", "e-2", "cause: 1<"),
         ("/dead?error=%F0%9F%98%80", "", "No dead letters match"),
@@ -159,4 +166,28 @@ async fn a_text_with_several_readings_shows_each() {
     for (text, page) in [("first", "/event?id=first"), ("delivery:2", "/delivery/2")] {
         assert_eq!(client.get(&format!("/search?q={text}")).await.header("location"), page);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn dead_calls_are_grouped_by_their_http_status() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.insert_history(5).await;
+    for (order, status) in (1..).zip([400, 409, 413, 422, 422]) {
+        let reason = format!("the provider answered {status}, body: order {order}");
+        deployment.run(&format!("UPDATE outbox_event SET status = 'DEAD', last_error = '{reason}' WHERE event_id = 'e-{order}'")).await;
+    }
+    let program = Child::monitored("dashboard", &deployment.config, &[]);
+
+    let page = Client::of(&program).await.get("/dead").await.body;
+
+    assert_eq!(quoted(&page, "name=\"group\" value=").len(), 4, "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_dead_letter_of_a_consumer_is_found_by_its_aggregate() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let program = Child::monitored("run", &deployment.config, &[]);
+    deployment.dead_letter_orders(43..=43).await;
+
+    assert_contains(&Client::of(&program).await.get("/dead?key=43").await.body, &["/delivery/1"]);
 }
