@@ -33,17 +33,14 @@ impl HttpReply {
         Self::new(status, "text/plain", format!("{line}\n"))
     }
 
-    /// Rejects an unauthenticated request. `body` explains how to authenticate.
+    /// Rejects an unauthenticated request. `body` explains what to do.
     pub fn refusal(refusal: AuthRefusal, media_type: &str, body: &str) -> Self {
         match refusal {
             AuthRefusal::Unknown => {
                 Self::new(StatusCode::UNAUTHORIZED, media_type, body).with_header(WWW_AUTHENTICATE, "Bearer")
             }
-            AuthRefusal::TooManyGuesses => Self::text(
-                StatusCode::TOO_MANY_REQUESTS,
-                "too many wrong tokens came from this address: wait a minute",
-            )
-            .with_header(RETRY_AFTER, &GUESSES.1.as_secs().to_string()),
+            AuthRefusal::TooManyGuesses => Self::new(StatusCode::TOO_MANY_REQUESTS, media_type, body)
+                .with_header(RETRY_AFTER, &GUESSES.1.as_secs().to_string()),
         }
     }
 

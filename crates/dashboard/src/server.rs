@@ -17,6 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
+use crate::access::AuthRefusal;
 use crate::pages::Site;
 use crate::reply::HttpReply;
 
@@ -88,7 +89,13 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> HttpR
         }
         "/metrics" => match site.gate.identify_scraper(peer, request.headers()) {
             Err(refusal) => {
-                HttpReply::refusal(refusal, "text/plain", "send the header Authorization: Bearer TOKEN\n")
+                let advice = match refusal {
+                    AuthRefusal::Unknown => "send the header Authorization: Bearer TOKEN\n",
+                    AuthRefusal::TooManyGuesses => {
+                        "too many wrong tokens came from this address: wait a minute\n"
+                    }
+                };
+                HttpReply::refusal(refusal, "text/plain", advice)
             }
             Ok(visitor) if !site.gate.may_scrape(visitor.as_ref(), peer, request.headers()) => {
                 HttpReply::text(

@@ -301,6 +301,12 @@ async fn check_saved_settings_and_phone_layout(browser: &Browser, home: &str) {
         let seen = "[document.documentElement.lang, getComputedStyle(document.body).colorScheme, \
                     document.documentElement.scrollWidth, document.querySelector('main').scrollWidth]";
         assert_eq!(browser.until(seen).await, json!(["zh-CN", "dark", 390, 390]), "{page}");
+        let notes = "[...document.querySelectorAll('[name=note]')].map(note => note.offsetWidth)";
+        let widths = browser.until(notes).await;
+        assert!(
+            widths.as_array().unwrap().iter().all(|width| width.as_u64() >= Some(100)),
+            "{page}: {widths}"
+        );
         let height = browser.until("document.documentElement.scrollHeight").await;
         assert!(!page.starts_with("events") || height.as_u64() < Some(3500), "{page} is {height} px high");
     }

@@ -18,7 +18,12 @@ use crate::unix_time;
 /// Renders the sign-in page, which replaces any page for an unauthenticated request.
 pub fn render_form(visit: &Visit<'_>, refusal: AuthRefusal) -> HttpReply {
     let content = html! {
-        @if visit.site.gate.settings.local_token.is_some() {
+        @if refusal == AuthRefusal::TooManyGuesses {
+            (Level::Bad.notice(visit.say(
+                "Too many wrong tokens came from this address. Wait a minute, and try again.",
+                "此地址输错令牌的次数过多。请一分钟后再试。",
+            )))
+        } @else if visit.site.gate.settings.local_token.is_some() {
             p {
                 (visit.say("Open the link that this command prints: ", "请打开这条命令输出的链接："))
                 code { "consign dashboard" }

@@ -134,6 +134,7 @@ async fn every_route_checks_the_token_and_the_origin() {
             "{path}"
         );
     }
+    assert!(wrong.get("/?language=zh").await.body.contains("请一分钟后再试"));
     assert_eq!((deployment.audit_log().await, wrong.get("/healthz").await.status()), (Vec::new(), 200));
 
     operator.until("/conflict/1", "<mark>≠ 987654321</mark>").await;
