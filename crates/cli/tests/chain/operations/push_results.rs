@@ -1,9 +1,10 @@
 //! What the relay does with the values of `Consign-Result`, and what it tells a handler about its attempt.
 
 use super::on_each_database;
-use super::push_policy::deploy;
+use super::push_policy::{deploy, until_pushed};
 use super::pushes::Handler;
 use crate::harness::command::{lists_problem, run_command};
+use crate::harness::events::numbers_table;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 
 const GIVEN_UP: &str = r#"["reject","result:given-up"]"#;
@@ -83,4 +84,21 @@ async fn a_push_names_its_attempt_and_the_last_one() {
         assert!(head.contains(&format!(r#""consign-attempt":"{}""#, index + 1)), "{head}");
         assert_eq!(head.contains("consign-last-attempt"), index == 2, "{head}");
     }
+}
+
+/// At one retry a second, these pushes would take over five minutes.
+#[tokio::test(flavor = "multi_thread")]
+async fn failures_with_their_own_backoff_do_not_slow_the_retries_of_their_type() {
+    const FAILING: &str = r#"["fail","result:retry"]"#;
+    let handler = Handler::start().await;
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    deploy(&deployment, &handler, "", "");
+    let backlog = format!(
+        "INSERT INTO outbox_event (event_id, event_type, payload) SELECT n, 'Mail', '{FAILING}' FROM numbers"
+    );
+    deployment.run(&format!("{} {backlog}", numbers_table(120))).await;
+
+    let _program = Child::start("run", &deployment.config, &[]);
+
+    until_pushed(&deployment, &handler, FAILING, 500).await;
 }

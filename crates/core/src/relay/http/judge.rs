@@ -303,7 +303,7 @@ impl<D: RandomSource> Relay<D> {
             }
             FailureKind::RetryLater | FailureKind::NotRun => return publish.pending.release(delay, why),
             FailureKind::OwnBackoff => {
-                self.http(name).health_mut(&call.lane).record_failure(&call.lane);
+                // The handler's limit bounds these calls, so they do not slow the retries of their type.
                 let delay = retry_after.unwrap_or_default().min(OWN_BACKOFF_MAX);
                 return publish.pending.settle(Transition::Retry { delay, why });
             }
