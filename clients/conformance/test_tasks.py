@@ -351,6 +351,24 @@ def test_task_that_blocks_the_event_loop_is_not_stopped(site: Site) -> None:
     assert job.calls() == [1]
 
 
+@pytest.mark.everywhere
+@pytest.mark.only_worker(database="postgres")
+def test_call_is_not_repeated_because_the_pool_has_lost_its_connections(site: Site) -> None:
+    jobs = [Job(site, before=["SELECT 1"], **site.held), Job(site, sql=None, **site.held)]
+    start(site)
+    site.until_started(2)
+
+    site.database.execute(
+        "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = current_database() "
+        "AND pid <> pg_backend_pid() AND backend_type = 'client backend'"
+    )
+    site.release()
+
+    for job in jobs:
+        job.hurry_until("SENT")
+    assert ([job.calls() for job in jobs], site.effects()) == ([[1], [1]], [jobs[0].id])
+
+
 def test_task_without_a_last_transaction_is_done_once(site: Site) -> None:
     job = Job(site, sql=None)
     start(site)

@@ -11,6 +11,7 @@ import { isFirstOrLastPush, pushAttempt } from "./message.js";
 import { type Ack, ack, type Outcome, postpone } from "./outcome.js";
 import { ExplainedError, type Reasons } from "./reasons.js";
 import type { Delivery } from "./registry.js";
+import { commitReopening } from "./reopening.js";
 import { ConflictError, PartlyAppliedError, RejectError, RetryLaterError } from "./result.js";
 import { type End, LEASE_MS, type Run, type Runs, type Start } from "./runs.js";
 import type { Work } from "./scope.js";
@@ -96,7 +97,8 @@ export class Runner<Tx> {
     const timer = timeoutMs === undefined ? undefined : setTimeout(onTimeout, timeoutMs);
 
     const commit = async (work: Work<Tx, unknown>) => {
-      const hasRun = await this.runs.finish(run, begin, work);
+      const isDatabaseFailing = async () => (await this.markers.probe(marker)) === "unavailable";
+      const hasRun = await commitReopening<Tx>((each) => this.runs.finish(run, begin, each), work, isDatabaseFailing);
       lease.end();
       return hasRun;
     };

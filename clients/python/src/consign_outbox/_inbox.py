@@ -23,6 +23,7 @@ from ._log import Warnings
 from ._markers import PUSHED_SUFFIX, Isolation, Marker, Markers
 from ._message import Headers, Label, Message, decode_message, handling
 from ._registration import Delivery, HandlerOptions, Limits, Registration, TaskOptions
+from ._reopening import reopening
 from ._report import report
 from ._result import Outcome, Reject, Result
 from ._runs import KeyHeldError, Run, Runs
@@ -246,11 +247,16 @@ class BaseInbox(Generic[Transaction]):
 
     def _run_task(self, delivery: Delivery, run: Run, timeout: float | None) -> Result:
         @contextmanager
-        def open_finish() -> Iterator[Transaction]:
+        def begin_finish() -> Iterator[Transaction]:
             with self._markers.applying(delivery.marker, None) as transaction:
                 self._runs.delete(transaction, run.key)
                 with guarding(self._driver, transaction, delivery.guard) as guarded:
                     yield guarded
+
+        def open_finish() -> AbstractContextManager[Transaction]:
+            return reopening(
+                begin_finish, lambda: self._markers.probe(delivery.marker) == "database failing", job._sleep
+            )
 
         def renew() -> bool | None:
             try:
