@@ -140,7 +140,8 @@ async fn a_failing_reprocessed_message_does_not_let_the_first_apply_again(deploy
     let failed = "SELECT COUNT(*) FROM consign_parked_delivery WHERE reason <> 'REQUEUED'";
     deployment.until(WAIT_LIMIT, failed, 1).await;
 
-    deployment.insert_payment("e-1-again", 1, 7, 100).await;
+    // A duplicate with the same aggregate would wait behind the failing message.
+    deployment.insert_event_of(2, "e-1-again", "OrderPaid", r#"{"orderId":1,"userId":7,"amount":100}"#).await;
 
     everything.until_deliveries_at_least("duplicate", 1).await;
     assert_eq!(deployment.points(7).await, 100);
@@ -154,6 +155,8 @@ async fn a_consumer_that_stops_on_a_conflict_applies_it_after_a_restart(deployme
     let config = &deployment.config;
     deployment.replace_in_config("attempts_max = 2", "on_conflict = 'stop'");
     let mut stopping = conflict(&deployment).await;
+    stopping.until_logged(WAIT_LIMIT, "consumer is stopping after a conflict").await;
+    stopping.terminate();
     stopping.wait(WAIT_LIMIT).await;
 
     run_command(&["conflicts", "resolve", "1", "--reprocess"], config).assert_success();

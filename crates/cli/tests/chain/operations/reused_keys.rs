@@ -183,8 +183,8 @@ async fn show_conflict(keys: &str, change: &str) -> (String, String) {
     (shown, Client::of(&program).await.get("/conflict/1").await.body)
 }
 
-const BY_COLUMN: &str = "key = 'order'\ncompare = ['amount']";
-const BY_FINGERPRINT: &str = "key = 'order'\nfingerprint = ['amount']";
+const BY_COLUMN: &str = "key = 'order:{event_type}'\ncompare = ['amount']";
+const BY_FINGERPRINT: &str = "key = 'order:{event_type}'\nfingerprint = ['amount']";
 const BY_CONTENT: &str = "key = '{event_id}'";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -202,7 +202,8 @@ async fn an_edited_outbox_row_is_not_shown_as_the_applied_message() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fingerprint_of_some_fields_proves_only_those() {
-    let second = r#"INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('e-2', 'Paid', '{"amount":777}')"#;
+    let second = r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
+        SELECT 'e-2', aggregate_id, event_type, '{"amount":777}', 'NEW', available_at, created_at FROM outbox_event"#;
 
     let (shown, page) = show_conflict(BY_FINGERPRINT, second).await;
 

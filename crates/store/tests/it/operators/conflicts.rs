@@ -288,9 +288,9 @@ async fn a_callers_own_transaction_replaces_the_marker_of_a_reprocessed_conflict
         let mut tx = site.begin().await;
         assert_eq!(tx.apply(&site, &second).await, Ok(Processed::Applied));
         if commits {
-            tx.commit().await
+            tx.commit().await;
         } else {
-            tx.release().await
+            tx.release().await;
         }
         assert_eq!(marked_event(&inbox).await, marked);
     }
