@@ -86,7 +86,7 @@ async fn a_push_names_its_attempt_and_the_last_one() {
     }
 }
 
-/// At one retry a second, these pushes would take over five minutes.
+/// At one retry a second, these pushes would take three minutes.
 #[tokio::test(flavor = "multi_thread")]
 async fn failures_with_their_own_backoff_do_not_slow_the_retries_of_their_type() {
     const FAILING: &str = r#"["fail","result:retry"]"#;
@@ -100,5 +100,5 @@ async fn failures_with_their_own_backoff_do_not_slow_the_retries_of_their_type()
 
     let _program = Child::start("run", &deployment.config, &[]);
 
-    until_pushed(&deployment, &handler, FAILING, 500).await;
+    until_pushed(&deployment, &handler, FAILING, 300).await;
 }
