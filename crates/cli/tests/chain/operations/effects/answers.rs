@@ -75,18 +75,19 @@ async fn failing_events_go_dead_while_others_are_sent(mode: &str) {
     }
     let relay = Child::start("run", &deployment.config, DEBUG_LOG);
 
+    // The traffic must not wait for its events: a row that the relay has put back would then be the newest, and so the probe.
     let traffic = async {
-        for number in 0.. {
+        for number in 0_u64.. {
             insert(&deployment, &format!("good{number}"), 1, "200 ok").await;
-            deployment.until(WAIT_LIMIT, &count("status = 'SENT'"), number + 1).await;
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
     let dead = count("status = 'DEAD' AND event_id NOT LIKE 'good%'");
     tokio::select! {
         () = traffic => {}
-        () = deployment.until(WAIT_LIMIT, &dead, 30) => {}
+        () = deployment.until(3 * WAIT_LIMIT, &dead, 30) => {}
     }
+    deployment.until(WAIT_LIMIT, &count("status <> 'SENT' AND event_id LIKE 'good%'"), 0).await;
 
     for answer in ["403, body: blocked", "500, body: oops", "200, which does not meet%body: no"] {
         assert_eq!(
