@@ -204,8 +204,8 @@ def test_each_order_awards_its_points_once(reader: Reader) -> None:
     reader.follow(until_dead_letter)
 
     # Both dashboards show the failure, at the addresses that the page gives.
-    sign_in = re.findall(r"`consign (dashboard [^`]+)`", rest)[0]
-    reader.browse(reader.consign(*sign_in.split(), "--print-link").split()[-1])
+    for sign_in in re.findall(r"`consign (dashboard [^`]+)`", rest):
+        reader.browse(reader.consign(*sign_in.split(), "--print-link").split()[-1])
     orders, dead_letters = re.findall(r"<(http://\S+)>", rest)
     event = reader.browse(f"{orders}/search?q=e-4")
     assert "points/award" in event and "changed 0 rows, expected exactly 1" in event
