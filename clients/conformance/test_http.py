@@ -3,6 +3,7 @@
 import json
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from urllib.parse import unquote
 
 import pytest
 
@@ -29,16 +30,38 @@ def test_each_answer_names_its_result(service: Service) -> None:
         order = Order()
         pushes = [*(order | {"then": then} for then in ("fail", "retry_later", "reject")), b"", order]
 
-        answers = [service.request(adapter, each) for each in (*pushes, order | {"amount": 101})]
+        answers = [service.request(adapter, each) for each in (*pushes, order, order | {"amount": 101})]
 
         assert [(status, headers["Consign-Result"]) for status, _, headers in answers] == [
             (500, "error"),
             (500, "later"),
             (422, "rejected"),
             (422, "rejected"),
-            (204, None),
+            (204, "applied"),
+            (204, "duplicate"),
             (422, "rejected"),
         ]
+        keys = [unquote(headers.get("Consign-Key", "")) for _, _, headers in answers]
+        assert keys == [order.key] * 3 + [""] + [order.key] * 3
+
+
+def test_answer_encodes_its_key(service: Service) -> None:
+    for adapter in service.variant.adapters:
+        order = Order()
+        order["id"] += " +%41é订/\r\n"
+
+        status, _, headers = service.request(adapter, order)
+
+        assert (status, unquote(headers["Consign-Key"])) == (204, f"order:{order['id']}:paid")
+
+
+def test_answer_names_a_skipped_type(service: Service) -> None:
+    options = {"schema": service.schema, "secret": service.secret, "skip_unknown_types": True}
+    service.ask("create", name=service.name, **options)
+
+    status, _, headers = service.request(service.variant.adapters[0], Order())
+
+    assert (status, headers["Consign-Result"], headers["Consign-Key"]) == (204, "skipped", None)
 
 
 def test_answer_names_a_locked_marker(service: Service) -> None:

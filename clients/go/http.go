@@ -59,9 +59,18 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 	}), nil
 }
 
-// answer writes the response to a push. Consign-Result decides whether consign counts the attempt.
+// answer writes the response to a push. Consign-Result decides whether consign counts the attempt, and
+// Consign-Key lets it find the marker.
 func answer(w http.ResponseWriter, result Result) {
+	if result.key != "" {
+		w.Header().Set("Consign-Key", url.PathEscape(result.key))
+	}
 	if result.Action() == Ack {
+		kind := string(result.Outcome)
+		if result.key == "" {
+			kind = "skipped"
+		}
+		w.Header().Set("Consign-Result", kind)
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}

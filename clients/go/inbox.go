@@ -192,6 +192,7 @@ func (in *Inbox[Tx]) deliverAndCount(
 		b = b.postponingCancel(&op.sessionChanged)
 	}
 	result := in.deliver(ctx, &op, b, message, headers)
+	result.key = op.key
 
 	ref := messageRef{fmt.Sprintf("%.255s", message.Type), op.key}
 	if ref.key == "" {

@@ -41,6 +41,7 @@ type Result struct {
 	RetryAfter time.Duration
 
 	databaseFailing bool
+	key             string // the business key, or "" if the message has none
 }
 
 // Action returns what a broker loop must do with the message.

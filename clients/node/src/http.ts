@@ -3,7 +3,7 @@
 // That signature covers only the id, the time and the body. Consign-Signature covers the type and the headers.
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { unescape } from "node:querystring";
+import { escape, unescape } from "node:querystring";
 import { PAYLOAD_BYTES_MAX } from "./event.js";
 import { textHeaders } from "./headers.js";
 import type { Inbox } from "./inbox.js";
@@ -112,9 +112,13 @@ export function endpoint<Tx>(
 }
 
 function answer(outcome: Outcome): Reply {
-  if (outcome.answer === "ack") return reply(204, "");
+  const headers: Record<string, string> = {};
+  if (outcome.key !== undefined) headers["consign-key"] = escape(outcome.key);
+  if (outcome.answer === "ack") {
+    return reply(204, "", { ...headers, "consign-result": outcome.reason ? "skipped" : outcome.outcome });
+  }
 
-  const headers: Record<string, string> = { "consign-result": outcome.answer };
+  headers["consign-result"] = outcome.answer;
   if (outcome.delayMs !== undefined) headers["retry-after"] = String(Math.ceil(outcome.delayMs / 1000));
   return reply(isDeadLetter(outcome) ? 422 : 500, outcome.reason, headers);
 }

@@ -237,7 +237,7 @@ export class Inbox<Tx> {
     }
 
     this.#judge.settle(attempt, outcome);
-    return outcome;
+    return attempt.marker ? { ...outcome, key: attempt.marker.key } : outcome;
   }
 
   async #deliver(delivery: Delivery<Tx>, isPushed: boolean): Promise<Outcome> {

@@ -3,7 +3,7 @@ import { MarkerLockedError } from "./lock-wait.js";
 import { ConflictError, type Result, type RetryLaterError } from "./result.js";
 
 /**
- * The value of the response's header Consign-Result.
+ * The value of a failure's header Consign-Result.
  *
  * - `error`: consign's own rules decide about the retry and the dead letter.
  * - `retry`: a run of a type with a limit has failed. consign waits for the delay, and never gives the event up.
@@ -15,6 +15,7 @@ export type Answer = "error" | "retry" | "later" | "busy" | "unavailable" | "rej
 export interface Ack {
   answer: "ack";
   outcome: "applied" | "duplicate";
+  /** Why the message was skipped. */
   reason?: string;
   /** What a task has thrown after its `finish` had committed. */
   late?: { error: unknown };
@@ -29,7 +30,8 @@ export interface Nack {
   isError?: boolean;
 }
 
-export type Outcome = Ack | Nack;
+/** `key` is the business key, if the message has one. */
+export type Outcome = (Ack | Nack) & { key?: string };
 
 export function ack(hasRun: boolean): Ack {
   return { answer: "ack", outcome: hasRun ? "applied" : "duplicate" };

@@ -30,6 +30,31 @@ pub enum LearntBy {
     Person,
 }
 
+/// What a push handler says that it did with an event that it has accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Receipt {
+    /// The handler has committed its change and a marker.
+    Applied,
+    /// The event's business key already had a marker.
+    Duplicate,
+    /// The handler ignores the event's type, and has written no marker.
+    Skipped,
+}
+
+impl Receipt {
+    /// Every receipt.
+    pub const ALL: [Self; 3] = [Self::Applied, Self::Duplicate, Self::Skipped];
+
+    /// Returns the value that tables store in place of [`LearntBy::Answer`]. The column holds eight characters.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Applied => "applied",
+            Self::Duplicate => "repeated",
+            Self::Skipped => "skipped",
+        }
+    }
+}
+
 impl Verdict {
     /// Returns the value used in tables and follow-up events.
     pub const fn word(self) -> &'static str {
@@ -60,8 +85,10 @@ pub struct Answer {
     pub learnt_by: LearntBy,
     /// The HTTP status.
     pub status: Option<u16>,
-    /// The provider's id for the effect, such as a payment id.
+    /// The provider's id for the effect, such as a payment id. That of a push handler is the business key.
     pub reference: Option<String>,
+    /// What the handler of a push says that it did.
+    pub receipt: Option<Receipt>,
     /// The provider's id for the request, needed for support tickets.
     pub request_id: Option<String>,
     /// The response body, possibly truncated.
@@ -80,11 +107,17 @@ impl Answer {
             learnt_by,
             status: None,
             reference: None,
+            receipt: None,
             request_id: None,
             body: Bytes::new(),
             body_cut: false,
             follow_up: None,
         }
+    }
+
+    /// Returns the key under which a push handler says that it has a marker.
+    pub fn marker_key(&self) -> Option<&str> {
+        self.receipt.and(self.reference.as_deref())
     }
 
     /// Returns the provider's reference if the effect was confirmed.

@@ -33,7 +33,7 @@ use crate::ports::StoreError;
 use crate::route::DestinationName;
 use crate::safeguard::Safeguard;
 
-pub use crate::answer::{Answer, Ending, LearntBy, Verdict, key_of};
+pub use crate::answer::{Answer, Ending, LearntBy, Receipt, Verdict, key_of};
 pub use attempt::Attempt;
 pub use fingerprint::{Fingerprint, IdConflict};
 
@@ -113,6 +113,8 @@ pub struct OutgoingCall {
     pub token: String,
     /// Time until the deadline, after which no byte of the call is sent.
     pub within: Duration,
+    /// The business key that a push handler has named in its failure. [`InDoubtLog::land`] stores it.
+    pub reference: Option<String>,
 }
 
 /// What the database knows about earlier calls for an event.

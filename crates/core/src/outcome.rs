@@ -82,6 +82,8 @@ pub struct FailedAnswer {
     pub retry_after: Option<Duration>,
     /// What the answer says about the call.
     pub kind: FailureKind,
+    /// The event's business key, if a push handler has named it.
+    pub reference: Option<String>,
 }
 
 /// What a [`FailedAnswer`] says about its call.
@@ -123,7 +125,7 @@ impl FailedAnswer {
             (Answerer::Provider, FailureKind::InDoubt) => FailureReason::Unknown(&by.reason(detail)).into(),
             (Answerer::Provider | Answerer::Handler, _) => by.reason(detail),
         };
-        Self { reason, status, retry_after, kind }
+        Self { reason, status, retry_after, kind, reference: None }
     }
 }
 

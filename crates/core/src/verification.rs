@@ -136,6 +136,8 @@ pub enum Declared {
     Type,
     /// The consumer handles the type, and records the event under a known key.
     TypeAndKey,
+    /// A push handler has named the key of this event's record in its answer.
+    Receipt,
 }
 
 /// Whether a consumer has a record of an event.

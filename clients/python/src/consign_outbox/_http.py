@@ -13,7 +13,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, MutableMapping
 from http import HTTPStatus
 from typing import Any, NamedTuple
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 from wsgiref.types import StartResponse, WSGIEnvironment
 
 from ._event import PAYLOAD_BYTES_MAX
@@ -35,12 +35,14 @@ class Reply(NamedTuple):
     text: bytes
     retry_after: float | None = None
     answer: Answer | None = None
+    key: str | None = None
 
     @property
     def headers(self) -> dict[str, str]:
         later = {} if self.retry_after is None else {"Retry-After": str(math.ceil(self.retry_after))}
         result = {} if self.answer is None else {"Consign-Result": self.answer.value}
-        return {"Content-Type": CONTENT_TYPE, **later, **result}
+        key = {} if self.key is None else {"Consign-Key": quote(self.key, safe="")}
+        return {"Content-Type": CONTENT_TYPE, **later, **result, **key}
 
 
 class Endpoint:
@@ -112,15 +114,16 @@ def _event_headers(headers: Mapping[str, str]) -> dict[str, str]:
 
 def _reply(result: Result) -> Reply:
     if result.action == "ack":
-        return Reply(HTTPStatus.NO_CONTENT, b"")
+        return Reply(HTTPStatus.NO_CONTENT, b"", None, result.answer or Answer(result.outcome), result.key)
     text = result.reason.encode(errors="replace")
     if result.action == "reject":
-        return Reply(HTTPStatus.UNPROCESSABLE_ENTITY, text, None, result.answer or Answer.REJECTED)
+        return Reply(HTTPStatus.UNPROCESSABLE_ENTITY, text, None, result.answer or Answer.REJECTED, result.key)
 
     # After an ordinary failure, consign chooses the wait.
     has_wait = result.answer in (Answer.RETRY, Answer.LATER, Answer.BUSY)
     retry_after = result.retry_after if has_wait else None
-    return Reply(HTTPStatus.INTERNAL_SERVER_ERROR, text, retry_after, result.answer or Answer.ERROR)
+    answer = result.answer or Answer.ERROR
+    return Reply(HTTPStatus.INTERNAL_SERVER_ERROR, text, retry_after, answer, result.key)
 
 
 def read_body(read: Callable[[int], bytes], length: int = PAYLOAD_BYTES_MAX + 1) -> bytes:

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import copy_context
+from dataclasses import replace
 from functools import partial
 from typing import Any, Generic, Literal, NoReturn, TypedDict, TypeVar, Unpack
 
@@ -25,7 +26,7 @@ from ._message import Headers, Label, Message, decode_message, handling
 from ._registration import Delivery, HandlerOptions, Limits, Registration, TaskOptions
 from ._reopening import reopening
 from ._report import report
-from ._result import Outcome, Reject, Result
+from ._result import Answer, Outcome, Reject, Result
 from ._runs import KeyHeldError, Run, Runs
 from ._worker.options import Invocation, WorkerOptions, exiting_on_error, parse_command_line
 from ._worker.probe import finds_probe
@@ -161,7 +162,7 @@ class BaseInbox(Generic[Transaction]):
             delivery = self._prepare(message, body, pushed)
         except UnknownTypeError as error:
             if self._skips_unknown_types:
-                return Result(Outcome.APPLIED, f"skipped: {error}")
+                return Result(Outcome.APPLIED, f"skipped: {error}", answer=Answer.SKIPPED)
             key = message.id or hashlib.sha256(body).hexdigest()
             result = self._judge.count(message.type, key, error, str(error), pushed)
         else:
@@ -170,6 +171,7 @@ class BaseInbox(Generic[Transaction]):
                 result = self._push_limited(delivery, limits, timeout)
             else:
                 result = self._attempt(delivery)
+            result = replace(result, key=key)
 
         if result.action != "retry":
             self._failures.settle(message.type, key, is_applied=result.outcome == Outcome.APPLIED)

@@ -32,8 +32,11 @@ class RunFailed(Exception):
 
 
 class Answer(StrEnum):
-    """The values of the header Consign-Result, which tell the relay what a failed push means."""
+    """The values of the header Consign-Result, which tell the relay how a push has ended."""
 
+    APPLIED = "applied"
+    DUPLICATE = "duplicate"
+    SKIPPED = "skipped"
     ERROR = "error"
     RETRY = "retry"
     """A run of a limited type has failed. The relay waits as asked, and makes no dead letter."""
@@ -67,9 +70,11 @@ class Result:
     retry_after: float = 0
     """The seconds to wait before the next attempt, if the action is "retry"."""
     answer: Answer | None = field(default=None, repr=False, compare=False)
-    """For the package: the answer to a push, if it is not an ordinary error or rejection."""
+    """For the package: the answer to a push, if it does not follow from the outcome."""
     is_notable: bool | None = field(default=None, repr=False, compare=False)
     """For the package: whether to log an error, if the message's own attempt does not decide that."""
+    key: str | None = field(default=None, repr=False, compare=False)
+    """For the package: the business key, which the answer to a push names."""
 
     @property
     def action(self) -> Literal["ack", "retry", "reject"]:

@@ -20,7 +20,7 @@ use consign_core::json::{Json, unmarked};
 use consign_core::outcome::{Answerer, FailedAnswer, FailureKind, Outcome, answer_detail, answer_reason};
 
 use super::connection::HttpResponse;
-use super::package::{PackageAnswer, RESULT_HEADER};
+use super::package::{KEY_HEADER, PackageAnswer, RESULT_HEADER};
 use super::{Credentials, Options, Url, wall_clock};
 
 /// Default retry delay when the provider is still processing an earlier attempt.
@@ -294,10 +294,15 @@ pub(super) fn interpret(
         Err(remark) => return in_doubt(remark),
     };
 
-    if let Some(result) = response.header(RESULT_HEADER).filter(|_| is_push && rule.is_none())
-        && let body = response.shown_body(options, sent)
-        && let Some(reply) =
-            (PackageAnswer { result, status, retry_after, body }).interpret(|| answer(Verdict::Rejected))
+    let package = response.header(RESULT_HEADER).filter(|_| is_push).map(|result| PackageAnswer {
+        result,
+        key: response.header(KEY_HEADER),
+        status,
+        retry_after,
+        body: response.shown_body(options, sent),
+    });
+    if let Some(package) = package.as_ref().filter(|_| rule.is_none())
+        && let Some(reply) = package.interpret(|| answer(Verdict::Rejected))
     {
         return reply;
     }
@@ -357,11 +362,16 @@ pub(super) fn interpret(
     };
 
     match meaning {
-        Meaning::Decided(verdict) => Reply::Decided(Answer {
-            reference: rule.and_then(|rule| response.expected_reference(rule.reference.as_deref()?)),
-            follow_up: rule.and_then(|rule| rule.event.clone()),
-            ..answer(verdict)
-        }),
+        Meaning::Decided(verdict) => {
+            let reference = rule.and_then(|rule| response.expected_reference(rule.reference.as_deref()?));
+            let package = package.filter(|_| verdict == Verdict::Confirmed && reference.is_none());
+            let answer =
+                Answer { reference, follow_up: rule.and_then(|rule| rule.event.clone()), ..answer(verdict) };
+            Reply::Decided(match package {
+                Some(package) => package.add_receipt(answer),
+                None => answer,
+            })
+        }
         Meaning::Refused => Reply::Undone(failed(FailureKind::Refused, "")),
         Meaning::Unroutable => {
             let text = reason(" (check the URL; redirects are not followed)");

@@ -64,6 +64,7 @@ impl Attempt {
             destination: self.destination.clone(),
             token: format!("{:032x}", self.token),
             within: provider.left(),
+            reference: None,
         };
         // The fingerprint detects an event id that was used before for a different request.
         let mut request = Fingerprint::new(&self.event, self.terms.second_copy == SecondCopy::Harmless);
@@ -107,6 +108,9 @@ impl Attempt {
             Reply::Undone(outcome) => (outcome, Effect::RuledOut),
             Reply::Open(outcome) => (outcome, Effect::Possible),
         };
+
+        let reference = if let Outcome::Failed(answer) = &outcome { answer.reference.clone() } else { None };
+        let call = OutgoingCall { reference, ..call };
 
         // A rejected retry says nothing about the earlier calls, so they stay in doubt.
         let stays_in_doubt = effect == Effect::Possible

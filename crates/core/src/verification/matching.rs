@@ -3,7 +3,7 @@
 //!
 //! Such a consumer may ignore an event type, may have started later than the event, or may compute its keys in code, so
 //! that a second event with the same key leaves no record. An absent record therefore counts only if an earlier event of
-//! the same type was found by its key, or if the config declares the type.
+//! the same type was found by its key, or if the config declares the type, or if a push handler names the key.
 //!
 //! A type is *expected* from the time at which its absent records count. Each round of verification passes its
 //! events to [`MatchedTypes::declare`] and [`MatchedTypes::learn`], and then asks [`MatchedTypes::judge`].
@@ -47,7 +47,7 @@ impl Declared {
             Self::Nothing => false,
             // The config says that the consumer handles the type, but not under which key.
             Self::Type => matches_by_key,
-            Self::TypeAndKey => true,
+            Self::TypeAndKey | Self::Receipt => true,
         }
     }
 }
@@ -75,6 +75,12 @@ impl MatchedTypes {
     /// Expects a declared type from its first event, once the consumer's key is known. Call it before [`Self::learn`].
     /// Returns whether the type is newly expected.
     pub(super) fn declare(&mut self, event: &Observation) -> bool {
+        // The handler has begun to name its keys. Its earlier duplicates still have no record that could be found.
+        if let (Declared::Receipt, Some(known @ Matched::ByEventId)) =
+            (event.declared, self.0.get_mut(&event.event_type))
+        {
+            *known = Matched::ByKey(event.created_at.unwrap_or_default());
+        }
         if self.0.contains_key(&event.event_type) || self.0.len() >= TYPES_MAX {
             return false;
         }

@@ -69,6 +69,15 @@ impl PartitionOffsets {
 }
 
 impl Progress {
+    /// Returns whether the broker has no further message for the consumer.
+    pub fn is_drained(&self) -> bool {
+        match self {
+            Self::Unknown | Self::Accepted => false,
+            Self::Queue { is_empty, .. } => *is_empty,
+            Self::Offsets { partitions, .. } => partitions.values().all(|it| it.next >= it.end),
+        }
+    }
+
     /// Returns whether offsets prove that the group has finished every message that existed at the `earlier` reading.
     pub fn has_passed(&self, earlier: &Self) -> bool {
         let (Self::Offsets { partitions, in_order: true }, Self::Offsets { partitions: earlier, .. }) =

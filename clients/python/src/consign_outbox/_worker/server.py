@@ -31,7 +31,6 @@ _READ_BYTES = 64 * 1024
 _POLL_SECONDS = 0.1
 # A 503 with Retry-After pauses only its event type, and counts no attempt.
 _STUCK_SECONDS = 15
-_NO_CONTENT = b"HTTP/1.1 204 No Content\r\n\r\n"
 
 Scope = Callable[[], AbstractContextManager[object]]
 
@@ -198,9 +197,8 @@ def report_interruption(message: Message, error: BaseException) -> Result:
 
 
 def _encode(reply: Reply) -> bytes:
-    if reply.status == HTTPStatus.NO_CONTENT:
-        return _NO_CONTENT
-    headers = {**reply.headers, "Content-Length": len(reply.text)}
+    length = {} if reply.status == HTTPStatus.NO_CONTENT else {"Content-Length": len(reply.text)}
+    headers = {**reply.headers, **length}
     lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
     return f"HTTP/1.1 {reply.status.value} {reply.status.phrase}\r\n{lines}\r\n".encode() + reply.text
 

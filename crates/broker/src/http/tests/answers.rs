@@ -319,3 +319,28 @@ fn a_reason_quotes_the_printable_start_of_the_body_without_secrets() {
     options.answer_bytes = 0;
     assert_eq!(reason(&options, 500, "private"), "the provider answered 500");
 }
+
+#[test]
+fn a_success_has_a_receipt_only_from_a_handler_and_with_a_key_that_can_be_stored() {
+    use consign_core::effect::Receipt::{Applied, Duplicate, Skipped};
+    let options = options("https://shop.example");
+    let too_long = "k".repeat(256);
+    for (receiver, result, key, expected) in [
+        (ReceiverKind::Handler, "applied", "a%20b+%C3%A9", (Some(Applied), Some("a b+é"))),
+        (ReceiverKind::Handler, "duplicate", "k", (Some(Duplicate), Some("k"))),
+        (ReceiverKind::Handler, "skipped", "", (Some(Skipped), None)),
+        (ReceiverKind::Handler, "applied", "", (None, None)),
+        (ReceiverKind::Handler, "applied", "%FF", (None, None)),
+        (ReceiverKind::Handler, "applied", "%00", (None, None)),
+        (ReceiverKind::Handler, "applied", &too_long, (None, None)),
+        (ReceiverKind::Handler, "new", "k", (None, None)),
+        (ReceiverKind::Webhook, "applied", "k", (None, None)),
+    ] {
+        let response = response(204, &[("consign-result", result), ("consign-key", key)], "");
+
+        let reply = rules::interpret(&options, &options.credentials, receiver, &response, false);
+
+        let Reply::Decided(answer) = reply else { panic!("{result}: {reply:?}") };
+        assert_eq!((answer.receipt, answer.reference.as_deref()), expected, "{result} {key}");
+    }
+}

@@ -286,7 +286,7 @@ impl<D: RandomSource> Relay<D> {
         call: &Call,
         answer: FailedAnswer,
     ) -> Settlement {
-        let FailedAnswer { reason: why, status, retry_after, kind } = answer;
+        let FailedAnswer { reason: why, status, retry_after, kind, .. } = answer;
         let name = &publish.route.destination;
         let Pending { ref event, attempt, age, .. } = publish.pending;
         let delay = retry_after.map(capped_retry_after).unwrap_or_default();

@@ -357,6 +357,11 @@ public final class Inbox {
             };
         }
 
+        /** Returns the business key, or null if the message has none. */
+        String key() {
+            return marker == null ? null : marker.key();
+        }
+
         boolean isDatabaseFailing() {
             return isDatabaseFailing;
         }

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.URLDecoder;
+import java.net.URLEncoder;
 import java.security.GeneralSecurityException;
 import java.security.MessageDigest;
 import java.time.Instant;
@@ -85,8 +86,9 @@ final class PushEndpoint {
             case RETRY -> 500;
         };
         var reply = new Reply(status, Objects.requireNonNullElse(result.reason(), ""));
-        if (status != 204) {
-            reply.headers().put("Consign-Result", failureKind(result, delivery));
+        reply.headers().put("Consign-Result", resultKind(result, delivery));
+        if (delivery.key() != null) {
+            reply.headers().put("Consign-Key", URLEncoder.encode(delivery.key(), UTF_8).replace("+", "%20"));
         }
         if (status == 500 && result.error() instanceof RetryLaterException later) {
             long seconds = later.delay().getSeconds() + (later.delay().getNano() > 0 ? 1 : 0);
@@ -96,8 +98,12 @@ final class PushEndpoint {
     }
 
     /** Returns the value of Consign-Result, which decides whether consign counts the attempt. */
-    private static String failureKind(Result result, Inbox.Delivery delivery) {
-        if (result.action() == Result.Action.REJECT) {
+    private static String resultKind(Result result, Inbox.Delivery delivery) {
+        if (result.outcome() == Result.Outcome.DUPLICATE) {
+            return "duplicate";
+        } else if (result.outcome() == Result.Outcome.APPLIED) {
+            return delivery.key() == null ? "skipped" : "applied";
+        } else if (result.action() == Result.Action.REJECT) {
             return "rejected";
         } else if (result.error() instanceof LockWait.MarkerLockedException) {
             return "busy";
