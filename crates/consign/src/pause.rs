@@ -14,7 +14,7 @@ use tokio::time::sleep;
 pub use consign_store::pause::{Pausable, Pause};
 
 /// Interval between checks, and between attempts to act on a change.
-pub(crate) const CHECK_EVERY: Duration = Duration::from_secs(2);
+pub const CHECK_EVERY: Duration = Duration::from_secs(2);
 /// The interval while the table is missing, because a database may log each failed statement.
 const CHECK_WITHOUT_TABLE: Duration = Duration::from_secs(10);
 

@@ -2,15 +2,20 @@
 //!
 //! The task works in *steps*: one dead letter, then ten, then fifty at a time. After each step of a requeue, it
 //! waits until those events are published or those messages applied. It ends if one fails again, so a cause that is
-//! not yet fixed leaves the remaining dead letters unchanged.
+//! not yet fixed leaves the remaining dead letters unchanged. At the end, it follows the published events until
+//! their consumers are done with them. No step waits for that, because a consumer may have a backlog.
 
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use consign_operations::dead::decision::decide_unforced;
-use consign_operations::dead::{Decider, Filters, Letter, LetterId, Verb, batches, find, too_old};
-use consign_store::Inbox;
+use consign_operations::dead::requeued::{self, RequeueState};
+use consign_operations::dead::{Decider, Filters, LetterId, Verb, batches, find, too_old};
+use consign_operations::places::Places;
+use consign_operations::trace::reception::ReceptionState;
+use consign_socket::lookup;
 use consign_store::record::Audit;
 use tokio::time::{Instant, sleep};
 
@@ -32,6 +37,8 @@ pub struct Task {
     pub is_stopped: AtomicBool,
     /// The description or error for each dead letter handled so far.
     pub lines: Mutex<Vec<(LetterId, Result<String, String>)>>,
+    /// The latest state of each requeued dead letter.
+    pub states: Mutex<HashMap<LetterId, RequeueState>>,
     /// `None` while the task is running.
     pub end: Mutex<Option<TaskEnd>>,
 }
@@ -58,6 +65,7 @@ impl Task {
             letters,
             is_stopped: false.into(),
             lines: Mutex::default(),
+            states: Mutex::default(),
             end: Mutex::default(),
         });
         let working = Arc::clone(&task);
@@ -75,7 +83,7 @@ impl Task {
     async fn process_batches(&self, dashboard: &Dashboard, audit: Audit) -> anyhow::Result<TaskEnd> {
         let deployment = dashboard.deployment();
         let decider = Decider { store: deployment.store().await?, config: &deployment.config, audit };
-        let inbox = decider.store.inbox(decider.config)?;
+        let places = Box::pin(Places::open(&deployment.config, lookup::trace_timeout())).await;
 
         let mut unhandled = self.letters.as_slice();
         let mut sizes = FIRST_STEP_SIZES.into_iter();
@@ -100,27 +108,71 @@ impl Task {
             let mut requeued = Vec::new();
             for batch in batches(&step, LATER_STEP_SIZE).collect::<Vec<_>>() {
                 for (id, result) in batch.iter().zip(decide_unforced(&decider, self.verb, batch).await?) {
-                    requeued.extend((result.is_ok() && self.verb != Verb::Discard).then_some(id));
+                    requeued.extend((result.is_ok() && self.verb != Verb::Discard).then(|| id.clone()));
                     lock(&self.lines).push((id.clone(), result.map_err(|error| format!("{error:#}"))));
                 }
             }
 
-            // Wait until every requeued dead letter of this step has succeeded.
-            let deadline = Instant::now() + STEP_TIMEOUT;
-            for id in requeued {
-                loop {
-                    match check_requeue_result(&decider, &inbox, id).await? {
-                        None => break,
-                        Some(TaskEnd::Waits(_)) if self.is_stopped.load(Ordering::Relaxed) => {
-                            return Ok(TaskEnd::Stopped);
-                        }
-                        Some(TaskEnd::Waits(_)) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
-                        Some(end) => return Ok(end),
-                    }
-                }
+            if let Some(end) = self.finish_step(&decider, &places, requeued).await? {
+                return Ok(end);
             }
         }
+
+        let published = lock(&self.states).keys().cloned().collect();
+        self.follow(&decider, &places, published, |_, state| state.is_pending()).await?;
         Ok(TaskEnd::Finished)
+    }
+
+    /// Waits until the events of a step are published, and its messages processed. Returns why the task must end, if so.
+    async fn finish_step(
+        &self,
+        decider: &Decider<'_>,
+        places: &Places,
+        step: Vec<LetterId>,
+    ) -> anyhow::Result<Option<TaskEnd>> {
+        let holds_back = |id: &LetterId, state: &RequeueState| {
+            matches!(state, RequeueState::Unsent(_))
+                || matches!(id, LetterId::Delivery(_)) && state.is_pending()
+        };
+        let waiting = self.follow(decider, places, step.clone(), holds_back).await?;
+
+        let states = lock(&self.states);
+        let dead_again = step.into_iter().find_map(|id| {
+            let reason = match states.get(&id)? {
+                RequeueState::Dead(reason) => reason,
+                RequeueState::Delivered(receptions) => receptions.iter().find_map(|it| {
+                    if let ReceptionState::Dead { reason, .. } = &it.state { Some(reason) } else { None }
+                })?,
+                RequeueState::Unsent(_) | RequeueState::Discarded => return None,
+            };
+            Some(TaskEnd::DeadAgain(id, reason.clone()))
+        });
+        let is_stopped = self.is_stopped.load(Ordering::Relaxed);
+        let waits = waiting
+            .into_iter()
+            .next()
+            .map(|id| if is_stopped { TaskEnd::Stopped } else { TaskEnd::Waits(id) });
+        Ok(dead_again.or(waits))
+    }
+
+    /// Updates the states of these dead letters while `waits` holds, until a timeout or a stop. Returns those that still wait.
+    async fn follow(
+        &self,
+        decider: &Decider<'_>,
+        places: &Places,
+        mut waiting: Vec<LetterId>,
+        waits: impl Fn(&LetterId, &RequeueState) -> bool,
+    ) -> anyhow::Result<Vec<LetterId>> {
+        let deadline = Instant::now() + STEP_TIMEOUT;
+        loop {
+            waiting.retain(|id| lock(&self.states).get(id).is_none_or(|state| waits(id, state)));
+            if waiting.is_empty() || Instant::now() >= deadline || self.is_stopped.load(Ordering::Relaxed) {
+                return Ok(waiting);
+            }
+            sleep(POLL_INTERVAL).await;
+            let states = Box::pin(requeued::read_all(decider.store, places, &waiting)).await?;
+            lock(&self.states).extend(waiting.iter().cloned().zip(states));
+        }
     }
 
     /// Takes the next `size` ids that are still dead, so that a discard skips events requeued meanwhile.
@@ -143,24 +195,4 @@ impl Task {
         }
         Ok(step)
     }
-}
-
-/// Returns `None` if a requeued dead letter has succeeded, `DeadAgain` if it has failed for good, and `Waits` while
-/// it is still pending.
-async fn check_requeue_result(
-    decider: &Decider<'_>,
-    inbox: &Inbox,
-    id: &LetterId,
-) -> anyhow::Result<Option<TaskEnd>> {
-    // A sent row may be deleted immediately.
-    let Some(letter) = find(decider.store, decider.config, id).await? else { return Ok(None) };
-    let (waits, is_dead) = match &letter {
-        Letter::Event { event, .. } => (matches!(event.status.as_str(), "NEW" | "SENDING"), letter.is_dead()),
-        Letter::Delivery(delivery) => {
-            let traced = inbox.trace(&delivery.consumer, &letter.message().unwrap_or_default(), None).await?;
-            (traced.parked.is_some(), traced.dead.is_some_and(|record| record.resolution.is_none()))
-        }
-    };
-    let dead_again = || TaskEnd::DeadAgain(id.clone(), letter.reason().unwrap_or_default().to_owned());
-    Ok(is_dead.then(dead_again).or_else(|| waits.then(|| TaskEnd::Waits(id.clone()))))
 }

@@ -3,6 +3,7 @@
 //!
 //! - `letter` has one type for both kinds, `listing` filters them, and `times` prints their times.
 //! - `decision` requeues and discards them, and `later_events` says whether a requeued message comes too late.
+//! - `requeued` says what has become of them after a requeue.
 //! - `elsewhere` describes the dead letters that are at a broker, and so in no list.
 
 use consign_config::Config;
@@ -17,6 +18,7 @@ mod elsewhere;
 mod later_events;
 pub mod letter;
 pub mod listing;
+pub mod requeued;
 pub mod times;
 
 pub use decision::{Decider, Verb, batches};

@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::taken_types;
 use entry::Entry;
+pub(crate) use worker::lacks_worker;
 pub use worker::{OutboxUser, reserve_outbox};
 
 /// One table, and where its events go. Stored as JSON.

@@ -34,7 +34,7 @@ use crate::problems::processes::reported;
 use crate::problems::waiting::skip_advice;
 use crate::problems::{Assessment, RuntimeProblem};
 use crate::reconcile::continuous::report::VerificationReport;
-use crate::relayed_tables::check_record;
+use crate::relayed_tables::{check_record, lacks_worker};
 use crate::schema_layout::unread_outbox_findings;
 
 pub(crate) mod checks;
@@ -73,6 +73,9 @@ pub struct Status {
 /// Everything that does not belong to one outbox.
 #[derive(Debug, Default, Serialize)]
 pub struct ServiceStatus {
+    /// Whether workers serve the outbox, and none is running.
+    #[serde(skip)]
+    pub(crate) lacks_worker: bool,
     /// What running processes report, and purge cut-offs in the future. JSON has them in `runtime_problems`.
     #[serde(skip)]
     pub problems: Vec<ProblemRow>,
@@ -234,7 +237,12 @@ async fn read_service(
     let groups = groups::read(config, &verification, notes).await?;
     let processes =
         notes.unless_failed("the reports of running processes", processes::read(&store.home).await);
+    let lacks_worker = match lacks_worker(config, store).await {
+        Err(error) if error.downcast_ref().is_some_and(is_missing) => false,
+        answer => notes.unless_failed("the running workers", answer),
+    };
     let mut service = ServiceStatus {
+        lacks_worker,
         processes,
         verification,
         problems: problems.into_iter().map(problem_row).collect(),

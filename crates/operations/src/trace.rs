@@ -5,9 +5,9 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search`, `by_id`, `keys` and `history` find the events. `judge`, `applied`, `marker_age`, `provider`, `push` and `handler`
+//! `search`, `by_id`, `keys`, `other_names` and `history` find the events. `judge`, `applied`, `marker_age`, `provider`, `push` and `handler`
 //! interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
-//! sums them up. `links` has the records that the lines refer to.
+//! sums them up. `links` has the records that the lines refer to. `reception` judges many events at once, for lists.
 //!
 //! A report has *facts*, each with the strength of its evidence, and *gaps*, which say what is unknown and why. A
 //! `Sender` is an outbox, and a `Receiver` is a consumer of a queue.
@@ -40,9 +40,11 @@ pub(crate) mod judge;
 mod keys;
 pub mod links;
 mod marker_age;
+mod other_names;
 mod provider;
 mod push;
 pub mod readable;
+pub mod reception;
 pub mod report;
 mod search;
 pub mod verdict;

@@ -115,6 +115,7 @@ async fn list(config: &Config, list: &List) -> anyhow::Result<Exit> {
     let filter = ConflictFilter {
         consumer: list.consumer.clone(),
         key: list.key.clone(),
+        before_id: None,
         unresolved_only: !list.all,
         // Read one extra row to detect whether the list is truncated.
         limit: list.limit + 1,

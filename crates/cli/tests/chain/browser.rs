@@ -1,6 +1,7 @@
 //! Tests the dashboard in Chromium, and takes screenshots.
 
 mod driver;
+mod outcomes;
 
 use serde_json::json;
 
@@ -265,6 +266,7 @@ async fn pause_resume_and_retry(browser: &Browser, deployment: &Deployment, home
     browser.press("new release").await;
     browser.click(&format!("{FORM} [value=pause]")).await;
     browser.shows("Z: new release").await;
+    browser.shows("paused for").await;
     browser.photograph("pause").await;
     browser.click("[value=resume]").await;
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_pause", 0).await;

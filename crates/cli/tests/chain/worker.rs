@@ -19,6 +19,7 @@ use crate::harness::{
     Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains, path_text, random_name,
 };
 use crate::operations::pushes::Handler;
+use crate::web::Client;
 
 const RECORD: &str = "SELECT facts FROM consign_process WHERE subject = 'destinations'";
 const TO_QUEUE: &str = "[destination.main]\ntype = 'embedded'\npath = 'queue.db'\n\
@@ -373,4 +374,25 @@ async fn advice_names_the_users_command_in_output_and_logs() {
     let failed = run_with_variables(&["run", "--log-format", "json"], &shop, &variables);
     let line: Value = serde_json::from_str(failed.stderr.lines().last().unwrap()).unwrap();
     assert_contains(line["message"].as_str().unwrap(), &[&format!("`{COMMAND} migrate`")]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_dashboard_says_that_no_worker_is_running_instead_of_promising_a_retry() {
+    let (deployment, config, _handler) = with_shop(Database::Sqlite).await;
+    deployment.insert_event("e-1", "Job", r#"["fail"]"#).await;
+    let mut worker = Worker::start(&config, &[]);
+    let dashboard = Child::monitored("dashboard", &config, &[("CONSIGN_COMMAND", "node worker.js")]);
+    let client = Client::of(&dashboard).await;
+    assert!(!client.until("/", "the relay retries them").await.contains("no worker"));
+
+    worker.request_drain();
+    worker.assert_exit(0, &[]).await;
+
+    let page = client.until("/", "no worker is running").await;
+    assert_eq!(page.matches("notice problem").count(), 1, "{page}");
+    let reconcile = client.get("/reconcile?check=shop").await.body;
+    assert!(
+        reconcile.contains("node worker.js reconcile") && !reconcile.contains("consign reconcile"),
+        "{reconcile}"
+    );
 }

@@ -3,6 +3,9 @@
 //! The Flow page shows the pause forms, and the pages of events show the retry forms. As with `consign retry`, a
 //! retry ends the backoff of a NEW event that has failed. `pages` checks the permission before it calls a handler.
 
+use std::time::Duration;
+
+use consign::pause::CHECK_EVERY;
 use consign_config::OutboxConfig;
 use consign_core::event::EventId;
 use consign_operations::pause::{self, Pausable, Pause};
@@ -13,15 +16,34 @@ use maud::{Markup, html};
 
 use super::parts::{Level, actions, date, format_duration, format_number, prose, table, text};
 use super::visit::{PageError, PageResult, Visit};
-use super::{filter, frame};
+use super::{filter, following, frame};
 use crate::real;
 use crate::reply::HttpReply;
 
+/// The time in which every running process reads a new pause, and stops. It allows for one slow check.
+const PAUSE_DELAY: Duration = CHECK_EVERY.saturating_mul(3);
+
+/// The stored pauses, or `None` if their table is missing.
+pub type Pauses = Result<Option<Vec<Pause>>, PageError>;
+
+pub async fn read_pauses(visit: &Visit<'_>) -> Pauses {
+    Ok(pause::list(visit.config, visit.store(None).await?).await?)
+}
+
+/// Returns the pauses that some process may not obey yet.
+pub fn new_pauses(pauses: &Pauses) -> impl Iterator<Item = &Pause> {
+    pauses.iter().flatten().flatten().filter(|pause| pause.age < PAUSE_DELAY)
+}
+
+pub fn render_pausing(visit: &Visit<'_>) -> Markup {
+    Level::Warning
+        .mark(visit.say("pausing: the processes stop within seconds", "正在暂停：各进程将在几秒内停止"))
+}
+
 /// Lists every destination and consumer with its pause, and the button that changes it.
-pub async fn render_pauses(visit: &Visit<'_>) -> Markup {
-    let found = async { Ok::<_, PageError>(pause::list(visit.config, visit.store(None).await?).await?) };
-    let content = match found.await {
-        Ok(Some(pauses)) => pause_table(visit, &pauses),
+pub fn render_pauses(visit: &Visit<'_>, pauses: &Pauses) -> Markup {
+    let content = match pauses {
+        Ok(Some(pauses)) => pause_table(visit, pauses),
         Ok(None) => Level::Warning.notice(prose(visit.say(
             "To pause destinations and consumers, run `consign migrate`.",
             "要暂停目的地和消费者，请先运行 `consign migrate`。",
@@ -48,9 +70,14 @@ fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
             on_same_queue.retain(|other| *other != name);
             let state = match (own_pause, paused().find(|pause| on_same_queue.contains(&&*pause.name))) {
                 (Some(Pause { by, since, age, .. }), _) => html! {
-                    (Level::Warning.mark(html! { (visit.say("paused for ", "已暂停 ")) (format_duration(age.as_secs_f64())) }))
+                    @if *age < PAUSE_DELAY {
+                        (render_pausing(visit))
+                    } @else {
+                        (Level::Warning.mark(html! { (visit.say("paused for ", "已暂停 ")) (format_duration(age.as_secs_f64())) }))
+                    }
                     p.quiet { (text(&*by.actor)) ", " (date(&**since)) @if let Some(note) = &by.detail { ": " (text(&**note)) } }
                 },
+                (None, Some(other)) if other.age < PAUSE_DELAY => render_pausing(visit),
                 (None, Some(other)) => Level::Warning.mark(
                     html! { (visit.say("paused together with ", "随此消费者暂停：")) (text(&*other.name)) },
                 ),
@@ -148,7 +175,7 @@ pub async fn retry(visit: &Visit<'_>) -> PageResult {
             let ids = [EventId::stored(id)];
             retry::check(&outbox, &ids[0]).await?;
             retry::now(visit.config, &outbox, &ids, &audit).await?;
-            Ok(HttpReply::see_other(&visit.link("event", &[("id", id)])))
+            Ok(following::redirect(visit, "event", &[("id", id)]))
         }
         (Some("retry_all"), None) => {
             let criteria = filter::read_criteria(visit, Some(chosen), "NEW").await?;

@@ -4,9 +4,9 @@
 use consign_store::operators::local_time::LocalTimes;
 use maud::html;
 
-use super::frame;
 use super::parts::{ROWS, event_link, local_date, search_link, table, tabs, text};
 use super::visit::{PageResult, Visit};
+use super::{filter, frame};
 use crate::HOME;
 
 /// Renders one page of the log of `[store]`, or of the database of the outbox that the request names.
@@ -19,7 +19,8 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     };
 
     let before = visit.field("before").and_then(|before| before.parse().ok()).unwrap_or(i64::MAX);
-    let lines = database.audit(before, ROWS).await?;
+    let sought = filter::read_parameter(visit, "text")?.map(str::trim);
+    let lines = database.audit(before, sought, ROWS).await?;
     let times = LocalTimes::read(&database, lines.iter().map(|line| &*line.at)).await;
 
     let rows = lines.iter().map(|line| {
@@ -56,11 +57,20 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         @if databases.len() > 1 {
             (tabs(databases.into_iter().map(|(name, outbox)| (name, visit.link("audit", &[("outbox", outbox)]), outbox == here))))
         }
+        form.filter action=(visit.link("audit", &[])) {
+            input type="hidden" name="outbox" value=(here);
+            label {
+                span.quiet { (visit.say("User, action, subject or note contains", "操作人、操作、对象或备注包含")) }
+                input name="text" value=[sought] maxlength=(filter::LENGTH_MAX) autocomplete="off";
+            }
+            div { button { (visit.say("Filter", "筛选")) } }
+        }
         (table(visit.say(["Time", "User", "Action", "Subject", "Note"], ["时间", "操作人", "操作", "对象", "备注"]), rows))
-        @if lines.is_empty() { p.notice { (visit.say("No actions have been recorded.", "这里没有操作记录。")) } }
+        @if lines.is_empty() && sought.is_some() { p.notice { (visit.say("No actions match the filter.", "没有符合条件的操作记录。")) } }
+        @else if lines.is_empty() { p.notice { (visit.say("No actions have been recorded.", "这里没有操作记录。")) } }
         @if let Some(last) = lines.get(ROWS as usize - 1) {
             p {
-                a rel="next" href=(visit.link("audit", &[("outbox", here), ("before", &last.id.to_string())])) { (visit.say("Next page", "下一页")) }
+                a rel="next" href=(visit.link("audit", &[("outbox", here), ("text", sought.unwrap_or_default()), ("before", &last.id.to_string())])) { (visit.say("Next page", "下一页")) }
             }
         }
     };

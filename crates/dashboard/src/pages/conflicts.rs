@@ -8,7 +8,9 @@ use std::collections::BTreeSet;
 use consign_core::json::Json;
 use consign_operations::conflicts;
 use consign_operations::lookup_errors::of_half;
+use consign_operations::owner::Owner;
 use consign_operations::trace::Contents;
+use consign_operations::trace::reception::{Reception, ReceptionState};
 use consign_store::operators::local_time::LocalTimes;
 use consign_store::record::{ConflictFilter, ConflictRecord, REPROCESSING, SKIPPED};
 use hyper::StatusCode;
@@ -16,12 +18,13 @@ use maud::{Markup, html};
 
 use super::other_services::{RecordList, render_scope};
 use super::parts::{Level, ROWS, actions_with_note, equivalent_command, event_link, local_date, table, text};
-use super::visit::{PageResult, Visit};
-use super::{frame, payload};
-use crate::reply::HttpReply;
+use super::visit::{PageError, PageResult, Visit};
+use super::{filter, following, frame, payload, question, receptions};
 
 pub async fn list(visit: &Visit<'_>) -> PageResult {
-    let filter = ConflictFilter { unresolved_only: true, limit: ROWS, ..ConflictFilter::default() };
+    let before_id = visit.field("before").and_then(|id| id.parse().ok());
+    let filter =
+        ConflictFilter { before_id, unresolved_only: true, limit: ROWS, ..ConflictFilter::default() };
     let store = visit.store(None).await?;
     let found = store.inbox(visit.config)?.conflicts(&filter).await;
     // A service without consumers need not have the table of conflicts.
@@ -38,10 +41,10 @@ pub async fn list(visit: &Visit<'_>) -> PageResult {
     });
     let content = html! {
         (table(visit.say(["Key", "Consumer", "Applied", "Received later", "Last seen"], ["业务键", "消费者", "已生效", "后到", "最近出现"]), rows))
-        @if conflicts.len() == ROWS as usize {
-            p.quiet { (visit.say("Only the newest conflicts are shown. Use the command below to list more.", "这里只列出最新的；命令行可列出更多。")) }
+        @if let Some(last) = conflicts.get(ROWS as usize - 1) {
+            (filter::next(visit, &visit.link("conflicts", &[("before", &last.id.to_string())]), None))
         }
-        (render_scope(visit, RecordList::Conflicts, conflicts.is_empty()))
+        (render_scope(visit, RecordList::Conflicts, conflicts.is_empty() && before_id.is_none()))
         (equivalent_command(visit, &["conflicts", "list"]))
     };
     Ok(frame::page(visit, visit.say("Conflicts", "冲突"), &content))
@@ -54,6 +57,10 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     let conflict = found.ok_or_else(|| visit.not_found())?;
     let stored = [&*conflict.last_seen_at, conflict.resolved_at.as_deref().unwrap_or_default()];
     let times = LocalTimes::read(&store.home, stored).await;
+
+    let reprocessed = read_reprocessed(visit, &conflict).await?;
+    let is_followed =
+        following::is_active(visit) && reprocessed.as_ref().is_some_and(|it| it.state.is_pending());
 
     let facts = [
         [
@@ -76,26 +83,42 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         p { (text(conflict.consumer.as_str())) " · " (conflict.count) " × · " (local_date(&times, conflict.last_seen_at.as_str())) }
         (table(visit.say(["Field", "Applied", "Received later"], ["项目", "已生效", "后到"]), facts.into_iter().chain(compare_payloads(visit, &conflict))))
         (render_reprocessing(visit, &conflict))
-        @if conflict.resolved_at.is_some() {
+        @if let Some(reception) = &reprocessed { p { (receptions::render(visit, std::slice::from_ref(reception))) } }
+        @if is_followed {
+            (following::render_notice(visit))
+        } @else if conflict.resolved_at.is_some() {
             (Level::Good.notice(html! { (text(conflict.resolution.as_deref())) " · " (local_date(&times, conflict.resolved_at.as_deref())) }))
         } @else if visit.may_act() {
-            (Level::Warning.notice(visit.say(
-                "Reprocess does not undo the first message: the later message is applied in addition to it.",
-                "重新处理不会撤销任何效果：后到的消息会在第一条之外再生效一次。",
-            )))
             form method="post" action=(conflict_link(visit, conflict.id)) { (actions_with_note(visit, &buttons, &["reprocess"])) }
         }
         (equivalent_command(visit, &["conflicts", "show", &conflict.id.to_string()]))
     };
-    Ok(frame::page(visit, &conflict.business_key, &content))
+    Ok(following::reload_while(is_followed, frame::page(visit, &conflict.business_key, &content)))
+}
+
+/// Returns the state of the conflict's message while it is being reprocessed.
+async fn read_reprocessed(
+    visit: &Visit<'_>,
+    conflict: &ConflictRecord,
+) -> Result<Option<Reception>, PageError> {
+    if conflict.resolution.as_deref() != Some(REPROCESSING) {
+        return Ok(None);
+    }
+    let inbox = visit.store(None).await?.inbox(visit.config)?;
+    let failed = inbox.trace_failed(&conflict.consumer, &conflict.business_key).await?;
+    let found = failed.into_iter().find(|(id, _)| *id == conflict.event_id);
+    // Without a parked message or a dead letter, a consumer has just applied it.
+    let state =
+        found.map_or(ReceptionState::Awaited, |(_, found)| ReceptionState::of(found, None, "", false));
+    Ok(Some(Reception { consumer: conflict.consumer.clone(), owner: Owner::default(), state }))
 }
 
 /// Explains why a conflict is unresolved although an operator has reprocessed it.
 fn render_reprocessing(visit: &Visit<'_>, conflict: &ConflictRecord) -> Markup {
     match conflict.resolution.as_deref() {
         Some(REPROCESSING) => Level::Warning.notice(visit.say(
-            "The reprocessed message is not applied yet. It is waiting for a consumer, or has become a dead letter.",
-            "重新处理的消息尚未生效：它正在等待消费者，或者已成为死信。",
+            "The reprocessed message is not applied yet.",
+            "重新处理的消息尚未生效。",
         )),
         Some(SKIPPED) => Level::Bad.notice(visit.say(
             "The reprocessed message was not applied, because its aggregate already has a later version or state. \
@@ -174,8 +197,26 @@ pub async fn resolve(visit: &Visit<'_>) -> PageResult {
     let id = visit.parse_subject()?;
     let inbox = visit.store(None).await?.inbox(visit.config)?;
     let is_resolved = match visit.field("action") {
-        Some("keep") => inbox.keep_conflict(id, &visit.audit()).await?,
-        Some("reprocess") => inbox.reprocess_conflict(id, &visit.audit_with_note()?).await?,
+        Some("keep") => {
+            let label = visit.say("Drop 1 message", "放弃 1 条消息");
+            let warning = visit.say("The later message is never applied.", "后到的消息将不会生效。");
+            if let Some(question) = question::ask_once(visit, label, warning, &conflict_link(visit, id)) {
+                return Ok(question);
+            }
+            inbox.keep_conflict(id, &visit.audit()).await?
+        }
+        Some("reprocess") => {
+            let audit = visit.audit_with_note()?;
+            let label = visit.say("Reprocess 1 message", "重新处理 1 条消息");
+            let warning = visit.say(
+                "The later message is applied in addition to the first, whose changes stay.",
+                "后到的消息会在第一条之外再生效一次，第一条的效果不会撤销。",
+            );
+            if let Some(question) = question::ask_once(visit, label, warning, &conflict_link(visit, id)) {
+                return Ok(question);
+            }
+            inbox.reprocess_conflict(id, &audit).await?
+        }
         _ => {
             return Err(visit.failure(
                 StatusCode::BAD_REQUEST,
@@ -191,7 +232,7 @@ pub async fn resolve(visit: &Visit<'_>) -> PageResult {
             "未执行任何操作：它已不再等待处理。",
         ));
     }
-    Ok(HttpReply::see_other(&conflict_link(visit, id)))
+    Ok(following::redirect(visit, &format!("conflict/{id}"), &[]))
 }
 
 fn conflict_link(visit: &Visit<'_>, id: i64) -> String {

@@ -20,7 +20,7 @@ use super::parts::{
     text,
 };
 use super::visit::{PageError, PageResult, Visit};
-use super::{filter, frame, task};
+use super::{filter, frame, question, task};
 use crate::reply::HttpReply;
 
 pub async fn show(visit: &Visit<'_>) -> PageResult {
@@ -44,6 +44,9 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
             text(&*open.key),
             html! {
                 (prose(&open.text))
+                @if open.kind == "doubtful" && visit.may_act() {
+                    " " a href=(visit.link("event", &[("id", &open.event_id)])) { (visit.say("Resolve the call", "处理此调用")) }
+                }
                 @if open.kind == "doubled" && visit.may_act() {
                     form method="post" action=(visit.link("effects", &[("outbox", &chosen.name), ("id", &open.event_id)])) {
                         (actions(visit, &[("undone", visit.say("Mark as handled", "标记为已处理"))]))
@@ -217,6 +220,10 @@ pub async fn act(visit: &Visit<'_>) -> PageResult {
     let chosen = visit.outbox()?;
     let id = filter::read_parameter(visit, "id")?.ok_or_else(|| incomplete_form(visit))?;
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
+    if let Some(question) = ask(visit, id)? {
+        return Ok(question);
+    }
+
     let verb = match visit.field("action") {
         Some("done") => {
             let reference = effects::reference(visit.field("reference").unwrap_or_default().trim())?;
@@ -241,4 +248,29 @@ pub async fn act(visit: &Visit<'_>) -> PageResult {
         _ => return Err(incomplete_form(visit)),
     };
     task::start(visit, verb, vec![LetterId::of_event(config, chosen, id)], visit.audit_with_note()?)
+}
+
+/// Returns the question before a decision that cannot be undone. `task` asks before a discard.
+fn ask(visit: &Visit<'_>, id: &str) -> Result<Option<HttpReply>, PageError> {
+    let action = visit.field("action");
+    let ends = visit.say(
+        "The call is not sent again, and its follow-up event is published if it has one.",
+        "该调用不会再次发送；如有后续事件，将会发布。",
+    );
+    let (label, warning) = match action {
+        Some("done") => (visit.say("Mark 1 call as done", "将 1 个调用标记为已完成"), ends),
+        Some("declined") => (visit.say("Mark 1 call as declined", "将 1 个调用标记为已拒绝"), ends),
+        Some("renew") => (
+            visit.say("Send 1 new call", "发送 1 个新调用"),
+            visit.say(
+                "The provider executes it even if it executed the first.",
+                "即使第一次调用已执行，服务商也会再次执行。",
+            ),
+        ),
+        _ => return Ok(None),
+    };
+    if action != Some("done") {
+        visit.audit_with_note()?;
+    }
+    Ok(question::ask_once(visit, label, warning, &visit.link("event", &[("id", id)])))
 }

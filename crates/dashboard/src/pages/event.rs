@@ -24,9 +24,8 @@ use maud::{Markup, html};
 use super::other_services::RecordList;
 use super::parts::{Level, actions, date, equivalent_command, event_link, prose, table, text};
 use super::visit::{PageError, PageResult, Visit};
-use super::{dead, frame, other_services, payload, search};
+use super::{dead, following, frame, other_services, payload, search};
 use crate::lock;
-use crate::reply::HttpReply;
 
 /// Renders the trace, followed by the payload and the actions of each outbox row that has this id.
 pub async fn show(visit: &Visit<'_>) -> PageResult {
@@ -47,6 +46,11 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     }
 
     make_readable(&places, &mut report).await;
+    if following::is_active(visit) && is_in_progress(&report, id) {
+        let content = html! { (following::render_notice(visit)) (render_steps(visit, report.facts.iter())) };
+        return Ok(following::reload_while(true, frame::page(visit, id, &content)));
+    }
+
     let holders: Vec<&Fact> =
         report.facts.iter().filter(|fact| is_outbox_row(fact) && fact.event == id).collect();
     let mut rows = Vec::new();
@@ -67,6 +71,14 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         (equivalent_command(visit, &["trace", "--", id]))
     };
     Ok(frame::page(visit, id, &content))
+}
+
+/// Returns whether the event still has a step before it, and has become neither a dead letter nor a conflict.
+fn is_in_progress(report: &Report, id: &str) -> bool {
+    let links =
+        report.facts.iter().filter(|fact| fact.evidence == Evidence::Missing).flat_map(|fact| &fact.links);
+    let has_failed = links.into_iter().any(|link| !matches!(link.target, LinkTarget::Event(_)));
+    matches!(TraceVerdict::of(report, id), TraceVerdict::Stopped(_)) && !has_failed
 }
 
 /// Handles the Replay button of a SENT event.
@@ -92,7 +104,7 @@ pub async fn replay(visit: &Visit<'_>) -> PageResult {
     let replayed = horizon::replay(config, config.inbox.replay_horizon, &outbox, id, &visit.audit()).await?;
     // The trace on the next page shows a push that could not be replayed.
     pushes.replay(&outbox, &[replayed], Some(&visit.audit())).await?;
-    Ok(HttpReply::see_other(&visit.link("event", &[("id", id)])))
+    Ok(following::redirect(visit, "event", &[("id", id)]))
 }
 
 fn requested_id<'v>(visit: &'v Visit<'_>) -> Result<&'v str, PageError> {
@@ -117,14 +129,12 @@ pub fn is_outbox_row(fact: &Fact) -> bool {
 
 /// Renders the verdict and the facts of each event in the report. The event named `title` gets no heading.
 pub fn render_facts(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
-    let headings =
-        visit.say(["Step", "Where", "Evidence", "Time", "Details"], ["步骤", "位置", "证据", "时间", "说明"]);
     html! {
         @for facts in report.facts.chunk_by(|one, next| one.event == next.event) {
             @let event = &facts[0].event;
             @if event != title { h2 { (event_link(visit, Some(event))) } }
             (render_verdict(visit, &TraceVerdict::of(report, event)))
-            (table(headings, facts.iter().map(|fact| render_fact(visit, fact))))
+            (render_steps(visit, facts.iter()))
             @for gap in report.unknown.iter().filter(|gap| gap.event == *event) {
                 p.quiet {
                     strong { (visit.say("Not known: ", "无法得知：")) }
@@ -143,6 +153,12 @@ pub fn render_facts(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
     }
 }
 
+fn render_steps<'f>(visit: &Visit<'_>, facts: impl Iterator<Item = &'f Fact>) -> Markup {
+    let headings =
+        visit.say(["Step", "Where", "Evidence", "Time", "Details"], ["步骤", "位置", "证据", "时间", "说明"]);
+    table(headings, facts.map(|fact| render_fact(visit, fact)))
+}
+
 fn render_verdict(visit: &Visit<'_>, verdict: &TraceVerdict<'_>) -> Markup {
     let (level, chinese) = match verdict {
         TraceVerdict::Applied(places) => (
@@ -156,6 +172,9 @@ fn render_verdict(visit: &Visit<'_>, verdict: &TraceVerdict<'_>) -> Markup {
         ),
         TraceVerdict::Unknown => (Some(Level::Warning), "有步骤无法检查，因此结果未知。".into()),
         TraceVerdict::NotFound => (None, "没有找到。".into()),
+        TraceVerdict::KeyNotKnown => {
+            (Some(Level::Warning), "暂时无法确定：业务键由处理函数计算，而有些事件还在等待处理。".into())
+        }
     };
     let mut english = format!("{verdict}.");
     english[..1].make_ascii_uppercase();
@@ -194,7 +213,7 @@ fn render_fact(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
 }
 
 /// Links to a record. An event's page covers all services, but the other pages read only this service's database.
-fn render_link(visit: &Visit<'_>, RecordLink { owner, target }: &RecordLink) -> Markup {
+pub fn render_link(visit: &Visit<'_>, RecordLink { owner, target }: &RecordLink) -> Markup {
     let dead_letter = visit.say("Open the dead letter", "查看死信");
     let conflict = visit.say("Open the conflict", "查看冲突");
     let (list, page, label) = match target {

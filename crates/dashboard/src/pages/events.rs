@@ -4,27 +4,31 @@
 //! query examines a limited number of rows, so a count can be *capped* (more may match), and a page can be *cut*
 //! (the search stopped before the page was full).
 
+use std::collections::HashMap;
+
 use consign_core::route::DestinationName;
 use consign_operations::lookup_errors::of_half;
 use consign_operations::output::shortened;
 use consign_operations::reach;
+use consign_operations::trace::reception::Reception;
 use consign_store::Outbox;
 use consign_store::criteria::{Count, Criteria, FoundEvent, Position};
 use consign_store::mapping::STATUSES;
 use consign_store::operators::local_time::LocalTimes;
+use consign_store::record::DeadEvent;
 use maud::{Markup, html};
 
 use super::parts::{
     Level, equivalent_command, event_link, format_duration, local_date, search_link, table, tabs, text,
 };
 use super::visit::{PageError, PageResult, Visit};
-use super::{filter, frame};
+use super::{filter, frame, receptions};
 use crate::lock;
 
 /// Number of events per page.
 pub const EVENTS: u32 = 25;
 /// Maximum number of characters shown of an error.
-const REASON_SHOWN: usize = 160;
+pub const REASON_SHOWN: usize = 160;
 
 /// Renders one page of an outbox's events, with a tab and a count for each status.
 pub async fn show(visit: &Visit<'_>) -> PageResult {
@@ -87,7 +91,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
             }
         }
         (retry)
-        (list(visit, &outbox.name, &page.items, &times, false))
+        (list(visit, &outbox.name, &page.items, &times, None))
         @if let Some(next) = &page.next {
             @let link = link(&outbox.name, status, &[("order", order), ("due", &next.due_at), ("id", &next.event_id)]);
             (filter::next(visit, &link, page.is_cut.then(|| local_date(&times, &*next.due_at))))
@@ -132,16 +136,26 @@ pub async fn read_due_times(store: &Outbox, events: &[FoundEvent], next: Option<
     LocalTimes::read(store.database(), times).await
 }
 
-/// Renders events as a table, in which types and destinations lead to filters.
+/// Renders events as a table, in which types and destinations lead to filters. A list of mixed statuses has
+/// `outcomes`, the receptions of its SENT events, and shows these or else the status.
 pub fn list(
     visit: &Visit<'_>,
     outbox: &str,
     events: &[FoundEvent],
     times: &LocalTimes,
-    shows_status: bool,
+    outcomes: Option<&HashMap<String, Vec<Reception>>>,
 ) -> Markup {
     // A search also lists the outboxes of other services, which have no page here.
     let is_own = visit.config.outboxes.iter().any(|own| own.name == outbox);
+    let render_outcome = |event: &DeadEvent| {
+        html! {
+            @match outcomes.map(|all| all.get(&event.event_id)) {
+                Some(Some(of_event)) => (receptions::render(visit, of_event)),
+                Some(None) => { " " span.step { (text(&*event.status)) } }
+                None => {}
+            }
+        }
+    };
     let rows = events.iter().map(|FoundEvent { event, due_at, age, .. }| {
         let filter_link = |name, value: &str| {
             let fields = [("outbox", outbox), ("status", &*event.status), (name, value)];
@@ -151,7 +165,7 @@ pub fn list(
         let routed = reach::destination(visit.config, &event.event_type, None).ok().filter(|_| is_own);
         let destination = named.or(routed.as_ref().map(DestinationName::as_str));
         [
-            html! { (event_link(visit, Some(&event.event_id))) @if shows_status { " " span.step { (text(&*event.status)) } } },
+            html! { (event_link(visit, Some(&event.event_id))) (render_outcome(event)) },
             filter_link("type", &event.event_type),
             destination.map_or_else(|| text(None), |name| filter_link("destination", name)),
             search_link(visit, event.aggregate_id.as_deref()),

@@ -13,8 +13,11 @@ use consign_config::{MANY_OUTBOXES, OutboxConfig};
 use consign_core::declared::Handling;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
+use consign_operations::pause::Pausable;
+use hyper::header::REFRESH;
 use maud::{Markup, html};
 
+use super::act;
 use super::frame;
 use super::parts::{Level, equivalent_command, format_number, prose, table, tabs, text};
 use super::visit::{PageError, PageResult, Visit};
@@ -23,6 +26,7 @@ use crate::sampler;
 
 pub async fn show(visit: &Visit<'_>) -> PageResult {
     let config = visit.config;
+    let pauses = act::read_pauses(visit).await;
     let partition_tables = render_ordered_outboxes(visit).await;
     let board = &visit.site.dashboard.board;
     let figures = board.figures();
@@ -42,6 +46,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     let destinations = config.destinations.keys().map(|name| {
         let failing = figures.sum(FAILING_EVENTS, &[name.as_str()]).unwrap_or_default();
         let state = match figures.sum(ACCEPTING, &[name.as_str()]) {
+            _ if act::new_pauses(&pauses).any(|it| it.is(Pausable::Destination, name.as_str())) => act::render_pausing(visit),
             _ if figures.sum(DESTINATION_PAUSED, &[name.as_str()]) > Some(0.0) => Level::Warning.mark(visit.say("paused", "已暂停")),
             _ if failing > 0.0 => Level::Bad.mark(html! {
                 a href=(visit.link("events", &[("status", "NEW"), ("destination", name.as_str())])) { (visit.say("failing events: ", "发送失败的事件：")) (format_number(failing)) }
@@ -77,7 +82,6 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         ]
     }));
 
-    let pauses = super::act::render_pauses(visit).await;
     let content = html! {
         (table(visit.say(["Process", "Command", "Version", "State"], ["进程", "命令", "版本", "状态"]), processes))
         p.quiet { (visit.say("Processes are listed when their config has [dashboard].", "只列出配置中含有 [dashboard] 的进程。")) }
@@ -87,11 +91,15 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         (table(visit.say(["Destination", "State"], ["目的地", "状态"]), destinations))
         (table(visit.say(["Consumer", "Queue", "Handling", "Messages", "Connected consumers", "Waiting for retry"], ["消费者", "队列", "处理方式", "消息数", "连接数", "暂存"]), queues))
         (render_other_queues(visit, &figures))
-        (pauses)
+        (act::render_pauses(visit, &pauses))
         @for tables in partition_tables { (tables) }
         (equivalent_command(visit, &["status"]))
     };
-    Ok(frame::page(visit, visit.say("Flow", "链路"), &content))
+    let page = frame::page(visit, visit.say("Flow", "链路"), &content);
+    let Some(pause) = act::new_pauses(&pauses).next() else { return Ok(page) };
+    // A browser only scrolls, and does not reload, if an address differs in nothing but its fragment.
+    let next = visit.link("flow", &[("age", &pause.age.as_millis().to_string())]);
+    Ok(page.with_header(REFRESH, &format!("2; url={next}#pauses")))
 }
 
 /// Renders the number of a consumer's parked messages and failing pushes. `pushes_to` is its own destination, if any.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use consign_core::finding::Severity;
 use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::printable;
+use consign_operations::problems::causes::{ProblemGroup, group_by_cause};
 use consign_operations::problems::{Assessment, HealthVerdict, PROBLEMS_SHOWN, RuntimeProblem, Subject};
 use maud::{Markup, html};
 use tokio::time::{Instant, timeout};
@@ -81,7 +82,8 @@ pub fn render_all(visit: &Visit<'_>) -> Markup {
     };
     // The sample may be older than an outage, which the frame of the page shows.
     let has_outage = !lock(&visit.site.dashboard.outages).is_empty();
-    let hidden = assessment.problems.len().saturating_sub(PROBLEMS_SHOWN);
+    let groups = group_by_cause(&assessment.problems);
+    let hidden = groups.len().saturating_sub(PROBLEMS_SHOWN);
     html! {
         @if assessment.verdict == HealthVerdict::Ok && !has_outage {
             (Level::Good.notice(visit.live_value("quiet", visit.say("Nothing needs attention.", "一切正常，没有需要处理的事项。"))))
@@ -92,8 +94,8 @@ pub fn render_all(visit: &Visit<'_>) -> Markup {
                 "有消息在等待。如果一直如此，请检查 relay 和消费者是否在运行。",
             ))))
         }
-        @for (place, problem) in assessment.problems.iter().take(PROBLEMS_SHOWN).enumerate() {
-            (render(visit, problem, Some(place)))
+        @for (place, group) in groups.iter().take(PROBLEMS_SHOWN).enumerate() {
+            (render(visit, group, Some(place)))
         }
         @if hidden > 0 {
             @let line = visit.say(format!("and {hidden} more"), format!("另有 {hidden} 项"));
@@ -102,9 +104,10 @@ pub fn render_all(visit: &Visit<'_>) -> Markup {
     }
 }
 
-/// Renders one problem: a sentence, a link and the server's error. The text and the advice of `consign status` are folded
-/// below them. If the problem has a `place` in the overview's list, the page's script keeps its texts up to date.
-pub fn render(visit: &Visit<'_>, problem: &RuntimeProblem, place: Option<usize>) -> Markup {
+/// Renders one problem: a sentence, a link and the server's error. The text and the advice of `consign status`, and the
+/// problems that follow from this one, are folded below them. If the problem has a `place` in the overview's list, the page's script keeps its texts up to date.
+pub fn render(visit: &Visit<'_>, group: &ProblemGroup<'_>, place: Option<usize>) -> Markup {
+    let problem = group.cause;
     let name = problem.subject.name();
     let value = |part: &str, value: &str| match place {
         Some(place) => {
@@ -114,7 +117,7 @@ pub fn render(visit: &Visit<'_>, problem: &RuntimeProblem, place: Option<usize>)
     };
     let (page, english, chinese) =
         summary_of(problem.code).unwrap_or((HelpPage::Doctor, &problem.text, &problem.text));
-    let level = if problem.severity == Severity::Error { Level::Bad } else { Level::Warning };
+    let level = if group.severity() == Severity::Error { Level::Bad } else { Level::Warning };
 
     html! {
         div.notice.problem {
@@ -126,9 +129,13 @@ pub fn render(visit: &Visit<'_>, problem: &RuntimeProblem, place: Option<usize>)
             @if let Some(error) = problem.reported_error() { span.cause.quiet { (value("cause", error)) } }
             details.quiet {
                 summary { (visit.say("Details and commands", "详情与命令（英文）")) }
-                span.cause { (value("text", &format!("{name} · {}", problem.text))) }
+                span.cause { (value("text", &with_config_flag(&format!("{name} · {}", problem.text)))) }
                 @if let Some(fix) = &problem.fix { span.cause { (prose(fix)) } }
                 @if let Some(command) = &problem.command { span.cause { code { (value("command", &with_config_flag(command))) } } }
+                @for (number, symptom) in group.symptoms.iter().enumerate() {
+                    @let line = [symptom.subject.name(), &symptom.text].into_iter().chain(symptom.cause.as_deref()).collect::<Vec<_>>();
+                    span.cause { (value(&format!("symptom {number}"), &with_config_flag(&line.join(" · ")))) }
+                }
             }
         }
     }
@@ -144,6 +151,9 @@ fn render_link(visit: &Visit<'_>, page: HelpPage, problem: &RuntimeProblem) -> M
     match (page, &problem.subject) {
         (HelpPage::Events, Subject::Destination(name)) => fields.push(("destination", name.as_str())),
         (HelpPage::Reconcile, Subject::Check(name)) => fields.push(("check", name.as_str())),
+        (HelpPage::Reconcile, Subject::Consumer(name)) => {
+            fields.push(("check", name.trim_end_matches(":pushed")))
+        }
         _ => {}
     }
     let (path, english, chinese) = page.path_and_labels();

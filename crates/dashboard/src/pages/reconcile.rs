@@ -5,10 +5,13 @@
 //! (right). A *run* is one recorded execution of it. The page only reads those records, and [`crate::schedule`]
 //! runs the checks. It also shows continuous verification, which compares only new events.
 
+use consign_operations::problems::causes::ProblemGroup;
 use consign_operations::problems::consumers::verification_problems;
-use consign_operations::reconcile::checks;
+use consign_operations::reconcile::continuous::losses::check_reported;
 use consign_operations::reconcile::continuous::report::VerificationReport;
 use consign_operations::reconcile::outcome::Unverified;
+use consign_operations::reconcile::{Discrepancy, Options, Reconciler, checks};
+use consign_store::Database;
 use consign_store::reconcile::{DiscrepancyRecord, Run};
 use hyper::header::REFRESH;
 use maud::{Markup, html};
@@ -17,7 +20,7 @@ use super::parts::{
     Level, ROWS, actions, date, equivalent_command, event_link, format_number, prose, search_link, table,
     text,
 };
-use super::visit::{PageResult, Visit};
+use super::visit::{PageError, PageResult, Visit};
 use super::{frame, problems, verification};
 use crate::real;
 use crate::reply::HttpReply;
@@ -106,7 +109,15 @@ async fn show_check(visit: &Visit<'_>, check: &str) -> PageResult {
     // The report on a consumer's push handler is named `CONSUMER:pushed`.
     reports.retain(|report| report.consumer.trim_end_matches(":pushed") == check);
 
-    let rows = found.iter().map(|found| {
+    let has_losses = reports.iter().any(|it| it.missing + it.overdue > 0);
+    let mut lost = if has_losses && from == 0 {
+        Box::pin(list_losses(visit, database, check)).await?
+    } else {
+        Vec::new()
+    };
+    lost.retain(|lost| found.iter().all(|found| found.event_id != lost.event_id));
+
+    let rows = lost.iter().chain(&found).map(|found| {
         // These details quote business values, which the user may not be allowed to see.
         let shows_values = found.kind == "different" && found.place.is_none();
         [
@@ -127,7 +138,7 @@ async fn show_check(visit: &Visit<'_>, check: &str) -> PageResult {
     let content = html! {
         (render_verification(visit, &reports))
         (table(headings, rows))
-        @if found.is_empty() && reports.iter().all(|it| it.missing + it.overdue == 0) { p.notice { (visit.say("No discrepancies are recorded.", "这里没有差异记录。")) } }
+        @if found.is_empty() && !has_losses { p.notice { (visit.say("No discrepancies are recorded.", "这里没有差异记录。")) } }
         @if found.len() == ROWS as usize { p { a rel="next" href=(next) { (visit.say("Next page", "下一页")) } } }
         h2 { (visit.say("History", "历史")) }
         (render_runs(visit, &history))
@@ -136,13 +147,27 @@ async fn show_check(visit: &Visit<'_>, check: &str) -> PageResult {
     Ok(frame::page(visit, check, &content))
 }
 
+/// Returns the first events that continuous verification reports as lost. No run need have stored them yet.
+async fn list_losses(
+    visit: &Visit<'_>,
+    home: &Database,
+    check: &str,
+) -> Result<Vec<DiscrepancyRecord>, PageError> {
+    let config = visit.site.dashboard.latest_config();
+    let options = Options { checks: vec![check.to_owned()], ..Options::of(&config) };
+    let reconciler = Reconciler::open(&config, options, &|_| {}).await;
+    let Some(checked) = check_reported(&reconciler, home).await.pop() else { return Ok(Vec::new()) };
+    let outcome = checked.outcome.map_err(anyhow::Error::msg)?;
+    Ok(outcome.named.iter().take(ROWS as usize).map(Discrepancy::record).collect())
+}
+
 /// Shows what the continuous verification has found, which may be newer than any run. A report that could not be read
 /// says so itself.
 fn render_verification(visit: &Visit<'_>, reports: &[VerificationReport]) -> Markup {
     html! {
         @if !reports.is_empty() {
             h2 { (visit.say("Continuous verification", "持续核验")) }
-            @for problem in reports.iter().flat_map(verification_problems) { (problems::render(visit, &problem, None)) }
+            @for problem in reports.iter().flat_map(verification_problems) { (problems::render(visit, &ProblemGroup { cause: &problem, symptoms: Vec::new() }, None)) }
             (verification::render(visit, reports))
             h2 { (visit.say("Full checks", "全量对账")) }
         }
@@ -163,13 +188,17 @@ fn render_runs(visit: &Visit<'_>, runs: &[ShownRun]) -> Markup {
             Some(Ok(counts)) if counts.discrepancies() > 0 => {
                 Level::Bad.mark(visit.say("discrepancies", "有差异"))
             }
-            Some(Ok(_)) => match first_row {
+            Some(Ok(counts)) => match first_row {
                 Some(row) if row.kind == Unverified::NOT_VERIFIED => {
                     warning(visit.say("not verified: ", "未验证："), row)
                 }
                 Some(row) if row.kind == Unverified::UNMATCHED => {
                     warning(visit.say("unmatched: ", "未匹配："), row)
                 }
+                _ if counts.unjudged > 0 => Level::Warning.mark(visit.say(
+                    "not known yet: some keys were skipped, usually because they are too recent",
+                    "尚无结论：部分键未判定，通常是因为它们太新",
+                )),
                 _ if *is_latest => Level::Good.mark(visit.say("consistent", "一致")),
                 _ => text(visit.say("no discrepancy found", "未发现差异")),
             },

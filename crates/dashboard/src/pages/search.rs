@@ -4,12 +4,15 @@
 //! lists in `unknown` what could not be determined. One text can have several *readings*, such as the id of one event
 //! and the aggregate of others, and the page shows each.
 
+use std::collections::HashMap;
+
 use consign_config::OutboxConfig;
 use consign_operations::lookup_errors::of_half;
-use consign_operations::trace::Tracer;
+use consign_operations::places::Places;
 use consign_operations::trace::history::HistorySearch;
 use consign_operations::trace::readable::make_readable;
 use consign_operations::trace::report::{Evidence, Gap, Reason, Report};
+use consign_operations::trace::{Tracer, reception};
 use consign_store::Outbox;
 use consign_store::criteria::Criteria;
 use consign_store::trace::Sought;
@@ -56,8 +59,10 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
 
     let places = open_places(visit).await;
     let outboxes = &visit.config.outboxes;
-    let aggregates: Vec<_> =
-        places.outboxes().map(|(name, store)| search_aggregate(visit, name, store, sought)).collect();
+    let aggregates: Vec<_> = places
+        .outboxes()
+        .map(|(name, store)| search_aggregate(visit, &places, name, store, sought))
+        .collect();
     let types: Vec<_> = outboxes.iter().map(|outbox| search_type(visit, outbox, sought)).collect();
     let tracing = Box::pin(Tracer { places: &places, contents: visit.contents() }.id_and_key(sought));
     let (mut report, aggregates, types) = join3(tracing, Sections::of(aggregates), Sections::of(types)).await;
@@ -137,8 +142,14 @@ fn keep_failed_lookups(Report { facts, unknown }: &mut Report) {
     facts.retain(|fact| unknown.iter().any(|gap| gap.why == fact.text));
 }
 
-/// Lists the newest events of an aggregate. Tracing each of them would take too long.
-async fn search_aggregate(visit: &Visit<'_>, name: &str, store: &Outbox, sought: &str) -> Section {
+/// Lists the newest events of an aggregate, each with its outcome.
+async fn search_aggregate(
+    visit: &Visit<'_>,
+    places: &Places,
+    name: &str,
+    store: &Outbox,
+    sought: &str,
+) -> Section {
     let search = HistorySearch { store, sought: Sought::Aggregate(sought), limit: EVENTS };
     // A missing outbox table counts as no result.
     let mut searched = of_half(false, search.read_newest().await.map_err(Into::into))?;
@@ -147,11 +158,13 @@ async fn search_aggregate(visit: &Visit<'_>, name: &str, store: &Outbox, sought:
     let found =
         if searched.events.is_empty() { Vec::new() } else { store.find_by_ids(&searched.events).await? };
     let times = events::read_due_times(store, &found, None).await;
+    let ids: Vec<&str> = searched.events.iter().map(String::as_str).collect();
+    let outcomes = Box::pin(reception::read_all(places, name, &ids)).await;
     let section = html! {
-        @if let Some(failure) = &failure { (Level::Bad.notice(prose(&failure.text))) }
+        @for failure in failure.iter().chain(outcomes.as_ref().err()) { (Level::Bad.notice(prose(&failure.text))) }
         @if !searched.events.is_empty() {
             h2 { (visit.say("Events of this aggregate", "此聚合的事件")) " · " (name) }
-            (events::list(visit, name, &found, &times, true))
+            (events::list(visit, name, &found, &times, Some(outcomes.as_ref().unwrap_or(&HashMap::new()))))
             (equivalent_command(visit, &["trace", "--aggregate", sought]))
         }
     };
@@ -160,7 +173,8 @@ async fn search_aggregate(visit: &Visit<'_>, name: &str, store: &Outbox, sought:
 
 /// Returns whether a report has more to say than that `sought` is missing or could not be looked up.
 pub fn has_trace(report: &Report, sought: &str) -> bool {
-    report.unknown.iter().any(|gap| gap.reason == Reason::RowGone) || has_record(report, sought)
+    report.unknown.iter().any(|gap| matches!(gap.reason, Reason::RowGone | Reason::KeyNotKnown))
+        || has_record(report, sought)
 }
 
 /// Returns whether any table has a record of `sought`, or of an event with that key.
@@ -208,7 +222,7 @@ async fn search_prefix(visit: &Visit<'_>, outbox: &OutboxConfig, sought: &str) -
         @if !page.items.is_empty() {
             h2 { (visit.say("Ids that start with this text", "以此开头的事件 ID")) (render_outbox_name(visit, outbox)) }
         }
-        (events::list(visit, &outbox.name, &page.items, &times, true))
+        (events::list(visit, &outbox.name, &page.items, &times, Some(&HashMap::new())))
         @match &page.next {
             Some(next) if page.is_cut => {
                 @let link = visit.link("search", &[("q", sought), ("outbox", &outbox.name), ("after", next)]);

@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use consign_operations::dead::requeued::RequeueState;
 use consign_operations::dead::{LetterId, Verb};
 use consign_store::record::Audit;
 use hyper::StatusCode;
-use hyper::header::REFRESH;
 use maud::{Markup, html};
 
 use super::parts::{Level, letter_link, prose, table, text};
 use super::visit::{PageError, PageResult, Visit};
-use super::{frame, selection};
+use super::{following, frame, receptions, selection};
 use crate::bulk::{Task, TaskEnd};
 use crate::lock;
 use crate::reply::HttpReply;
@@ -75,14 +75,23 @@ pub fn show(visit: &Visit<'_>) -> PageResult {
     let task = find_task(visit)?;
     let end = lock(&task.end).clone();
     let lines = lock(&task.lines).clone();
-    let rows = lines.iter().rev().map(|(id, result)| match result {
-        Ok(meaning) => [letter_link(visit, id), Level::Good.mark(format!("{}: {meaning}", task.verb.done()))],
-        Err(why) => [letter_link(visit, id), Level::Warning.mark(prose(why.as_str()))],
+    let states = lock(&task.states).clone();
+    let rows = lines.iter().rev().map(|(id, result)| {
+        let result = match (result, states.get(id)) {
+            (Err(why), _) => Level::Warning.mark(prose(why.as_str())),
+            (Ok(meaning), state) => html! {
+                @let line = format!("{}: {meaning}", task.verb.done());
+                @if task.verb == Verb::Discard { (Level::Good.mark(line)) } @else { (line) }
+                @if let Some(state) = state { (render_state(visit, state)) }
+            },
+        };
+        [letter_link(visit, id), result]
     });
+    let worst = states.values().map(level_of).min().unwrap_or(Level::Good);
     let content = html! {
         p { progress value=(lines.len()) max=(task.letters.len()) {} " " (lines.len()) " / " (task.letters.len()) }
         @if let Some(end) = &end {
-            (render_result(visit, end, lines.iter().filter(|(_, result)| result.is_err()).count(), lines.len()))
+            (render_result(visit, end, worst, lines.iter().filter(|(_, result)| result.is_err()).count(), lines.len()))
         } @else if visit.may_act() {
             form.actions method="post" action=(task_link(visit, &task)) { button { (visit.say("Stop", "停止")) } }
         }
@@ -94,16 +103,44 @@ pub fn show(visit: &Visit<'_>) -> PageResult {
         Verb::Discard => visit.say("Discard", "丢弃"),
     };
     let page = frame::page(visit, title, &content);
-    Ok(if end.is_some() { page } else { page.with_header(REFRESH, "2") })
+    Ok(following::reload_while(end.is_none(), page))
 }
 
-/// Renders how the task ended. `refused` of the `total` dead letters that it handled were not changed.
-fn render_result(visit: &Visit<'_>, end: &TaskEnd, refused: usize, total: usize) -> Markup {
+fn level_of(state: &RequeueState) -> Level {
+    match state {
+        RequeueState::Unsent(_) | RequeueState::Discarded => Level::Warning,
+        RequeueState::Dead(_) => Level::Bad,
+        RequeueState::Delivered(all) => {
+            all.iter().map(|it| receptions::level_of(&it.state)).min().unwrap_or(Level::Good)
+        }
+    }
+}
+
+fn render_state(visit: &Visit<'_>, state: &RequeueState) -> Markup {
+    let (label, error) = match state {
+        RequeueState::Delivered(all) if !all.is_empty() => return receptions::render(visit, all),
+        RequeueState::Delivered(_) => (visit.say("sent", "已发送"), None),
+        RequeueState::Unsent(error) => (visit.say("not sent yet", "尚未发送"), error.as_deref()),
+        RequeueState::Dead(reason) => (visit.say("dead letter", "死信"), Some(reason.as_str())),
+        RequeueState::Discarded => (visit.say("discarded meanwhile", "期间已被丢弃"), None),
+    };
+    html! { span.cause { (level_of(state).mark(html! { (label) @if error.is_some() { " · " (text(error)) } })) } }
+}
+
+/// Renders how the task ended. `refused` of the `total` dead letters that it handled were not changed, and `worst`
+/// is the level of the others' outcomes.
+fn render_result(visit: &Visit<'_>, end: &TaskEnd, worst: Level, refused: usize, total: usize) -> Markup {
     let why = match end {
         TaskEnd::Finished if refused > 0 && refused == total => {
             return Level::Bad.notice(visit.say(
                 "No dead letter was changed. The table gives the reasons.",
                 "没有死信被改动，原因见下表。",
+            ));
+        }
+        TaskEnd::Finished if worst != Level::Good => {
+            return worst.notice(visit.say(
+                "The dead letters were requeued, but not all are known to be applied. The table has each outcome.",
+                "死信已重新入队，但并非全部确认生效。各条的结果见下表。",
             ));
         }
         TaskEnd::Finished if refused > 0 => {

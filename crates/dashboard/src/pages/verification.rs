@@ -44,5 +44,6 @@ fn in_chinese(report: &VerificationReport) -> String {
         .filter(|(count, _)| *count > 0)
         .map(|(count, word)| format!("{word} {count}"))
         .collect();
-    if parts.is_empty() { "无法核验".into() } else { parts.join("，") }
+    let state = if report.is_idle() { "近期没有事件" } else { "无法核验" };
+    if parts.is_empty() { state.into() } else { parts.join("，") }
 }

@@ -1,4 +1,4 @@
-//! Groups the symptoms of a failing destination under their cause, for the text of `status`.
+//! Groups the symptoms of a failing destination under their cause, for the text of `status` and for the overview.
 //!
 //! Only a problem that was created with a [`Symptom`] takes part. Losses, dead letters and other problems that outlast
 //! an outage have none, so they always stand alone.
@@ -11,6 +11,8 @@ use super::RuntimeProblem;
 /// How a problem relates to a destination. An earlier variant describes a failure better, so it leads its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Symptom {
+    /// No worker is running, so no event is retried.
+    NoWorker,
     /// Events fail at an HTTP destination.
     FailingCalls,
     /// A relay reports that the destination accepts nothing.
@@ -79,11 +81,11 @@ fn explains(cause: &RuntimeProblem, other: &RuntimeProblem, all: &[RuntimeProble
         matches!(following, Symptom::HeldRows | Symptom::WaitingEvents) && cause.outbox == other.outbox;
 
     // These errors each have their own remedy.
-    if matches!(following, Symptom::FailingCalls | Symptom::Unroutable) {
+    if leading != Symptom::NoWorker && matches!(following, Symptom::FailingCalls | Symptom::Unroutable) {
         return leading == following && root_error(cause) == root_error(other);
     }
     match leading {
-        Symptom::Unavailable => true,
+        Symptom::NoWorker | Symptom::Unavailable => true,
         Symptom::FailingCalls | Symptom::FailingEvents | Symptom::HeldRows => waits_behind || is_outage(),
         Symptom::CannotRead => is_outage(),
         Symptom::Unroutable => waits_behind,

@@ -139,6 +139,11 @@ pub fn verification_problems(report: &VerificationReport) -> Vec<RuntimeProblem>
             }
             Kind::Failing => RuntimeProblem::warning("events-unverified", subject, found.text)
                 .with_fix("fix the cause that the error names; the verification continues by itself"),
+            Kind::Late if report.is_queue_empty => {
+                RuntimeProblem::warning("events-gone", subject, found.text).with_count(report.waiting).with_fix(
+                    "the queue is empty, so the messages are lost unless the consumer still holds them: read its log",
+                )
+            }
             Kind::Late => RuntimeProblem::warning(BACKLOG, subject, found.text).with_fix(BACKLOG_FIX),
             Kind::Conflicts => RuntimeProblem::warning("check-discrepancies", subject, found.text),
             Kind::NotVerified => return None,

@@ -26,7 +26,9 @@ pub(super) fn list(
     for row in &status.rows {
         let Some(counts) = &row.counts else { continue };
         let outbox = config.outboxes.iter().find(|it| it.name == row.name);
-        let absent = outbox.and_then(|outbox| absent_relay(config, status, service, outbox, counts));
+        let absent = absent_worker(config, status, &row.name, counts)
+            .filter(|_| service.is_some_and(|service| service.lacks_worker))
+            .or_else(|| absent_relay(config, status, service, outbox?, counts));
         let late = late_events(status, &row.name, counts)
             .map(|it| it.with_symptom(Symptom::WaitingEvents, routed_destinations(config)));
         // No relay can work in a read-only database, so the advice to start one would mislead.
@@ -45,7 +47,9 @@ pub(super) fn list(
     }
 
     problems.extend(status.order.iter().filter_map(blocked_aggregates));
-    problems.extend(status.order.iter().filter_map(delayed_aggregates));
+    problems.extend(status.order.iter().filter_map(|order| {
+        Some(delayed_aggregates(order)?.with_symptom(Symptom::Delay, routed_destinations(config)))
+    }));
     problems.extend(status.effects.iter().flat_map(open_calls));
     problems
 }
@@ -59,6 +63,25 @@ pub(super) fn has_unattended_work(status: &OutboxesStatus, service: &ServiceStat
             || status.order.iter().any(|order| order.name == row.name && !order.relays.is_empty())
             || service.processes.iter().any(|process| process.publishes(&row.name));
         counts.has_due_events && !has_relay
+    })
+}
+
+/// Describes an outbox without a worker, if events are late or have failed. A restart alone is no problem.
+fn absent_worker(
+    config: &Config,
+    status: &OutboxesStatus,
+    outbox: &str,
+    counts: &OutboxCounts,
+) -> Option<RuntimeProblem> {
+    let is_needed = !status.waiting_events.is_empty() || late_events(status, outbox, counts).is_some();
+    is_needed.then(|| {
+        RuntimeProblem::error(
+            "worker-not-running",
+            Subject::Outbox(outbox.into()),
+            "events wait, and no worker is running",
+        )
+        .with_fix("start a worker, or read the log of the last one for why it has stopped")
+        .with_symptom(Symptom::NoWorker, routed_destinations(config))
     })
 }
 

@@ -387,6 +387,7 @@ impl VerifiedConsumer {
         }
 
         let progress = read_progress(&mut self.queue, &self.recipient, stored).await;
+        stored.is_queue_empty = progress.is_drained();
         let settings =
             Settings { is_foreign: stored.is_foreign, processing_time: stored.processing_time, ..settings };
         let round =

@@ -2,7 +2,7 @@
 //! written by the user's service: the markers of a client package, or the rows of the table in `applied`.
 //!
 //! Such a service may ignore event types, compute keys in code, and delete old records. An event without a record is
-//! therefore missing only if its type is in `events`, or if the records of other events show that it should have one
+//! therefore missing only if its type is in `events`, if a push handler has named its key, or if the records of other events show that it should have one
 //! ([`Coverage`]).
 //!
 //! 1. Scan the events, look up each page, and sort the results by message id.
@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use consign_core::event::Event;
+use consign_core::verification::Declared;
 use consign_store::walk::{Cell, OutboxRow, Page, Position, TypedRow};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -32,7 +33,7 @@ use super::continuous::losses::Reported;
 use super::folder::Folder;
 use super::outcome::{Basis, Discrepancy, Kind, Origin, Outcome, Place, Unverified};
 use super::recipient::expects_by_time;
-use super::records::{EVENTS_MAX, Expectation, Recipient, Record, Records};
+use super::records::{EVENTS_MAX, Expectation, Found, Recipient, Record, Records};
 use super::sorted::{KeyEntry, Sorted, Weight};
 use super::superseded::SupersededFilter;
 use super::walk::{AgeWindow, Segment};
@@ -59,6 +60,8 @@ pub struct LookedUp {
     event_type: String,
     created: Created,
     record: Record,
+    /// Whether a push handler has named the key of the event's marker.
+    has_receipt: bool,
     /// Whether the event was sent in a period that continuous verification has verified.
     was_verified: bool,
 }
@@ -106,7 +109,7 @@ pub async fn check(
     while let Some(UnrecordedEvent { weight, event, .. }) = candidates.next()? {
         let is_absent = event.record == Record::Absent;
         let type_has_records = is_absent && coverage.types_by_key.contains(&event.event_type);
-        let is_declared = is_absent && coverage.is_declared(&records, &event.event_type);
+        let is_declared = is_absent && coverage.is_declared(&records, &event);
         derives_all_keys &= type_has_records;
         match weight {
             Weight::Unsent | Weight::Excused => {}
@@ -224,11 +227,13 @@ impl Coverage {
 
     /// Returns whether the config shows that all events of this type need a record, even those before the oldest
     /// record.
-    fn is_declared(&self, records: &Records, event_type: &str) -> bool {
+    fn is_declared(&self, records: &Records, event: &LookedUp) -> bool {
+        let event_type = &event.event_type;
+        let declared = records.declaration_of(event_type, event.has_receipt);
         let all_match_by_key = !self.types_by_key.is_empty() && self.types_by_id.is_empty();
         let matches_by_key = self.types_by_key.contains(event_type) || all_match_by_key;
-        !self.types_by_id.contains(event_type)
-            && records.declaration_of(event_type).is_expected(matches_by_key)
+        declared == Declared::Receipt
+            || !self.types_by_id.contains(event_type) && declared.is_expected(matches_by_key)
     }
 
     /// Returns whether the service is known to have deleted a record that is older than all that remain.
@@ -319,9 +324,9 @@ impl LookupScan {
         let mut page = outbox.walk_rows(after, rows, |row| row.walked.is_sent.then_some(row.walked)).await?;
         page.kept.retain(|walked| recipient.expects(sender, &walked.event) != Expectation::No);
         let events: Vec<&Event> = page.kept.iter().map(|walked| &walked.event).collect();
-        let found = records.look_up(sender, &events).await?;
+        let found = records.look_up_with_receipts(sender, &events).await?;
 
-        let entries = page.kept.into_iter().zip(found).map(|(walked, record)| {
+        let entries = page.kept.into_iter().zip(found).map(|(walked, Found { record, receipt_key })| {
             let event = walked.event;
             let weight_max = match recipient.expects(sender, &event) {
                 Expectation::Yes => Weight::Due,
@@ -343,6 +348,7 @@ impl LookupScan {
                     created: Created { micros: event.created_at_micros, serial: sender.serial_of(&event) },
                     event_type: event.event_type,
                     record,
+                    has_receipt: receipt_key.is_some(),
                     was_verified: walked.rest.is_some_and(|age| reported.was_verified(age)),
                 })),
             }
@@ -408,12 +414,13 @@ pub async fn discrepancies_of(
     rows.retain(|row| row.walked.is_sent);
     rows.sort_by(|one, other| one.walked.event.id.as_str().cmp(other.walked.event.id.as_str()));
     let events: Vec<&Event> = rows.iter().map(|row| &row.walked.event).collect();
-    let found = records.look_up(sender, &events).await?;
+    let found = records.look_up_with_receipts(sender, &events).await?;
 
-    let absent = rows.into_iter().zip(found).filter(|(_, record)| *record == Record::Absent);
-    let discrepancies = absent.map(|(OutboxRow { walked, problem, .. }, _)| {
+    let absent = rows.into_iter().zip(found).filter(|(_, found)| found.record == Record::Absent);
+    let discrepancies = absent.map(|(OutboxRow { walked, problem, .. }, found)| {
         let id = walked.event.id.to_string();
-        let key = key::plain(recipient.key(sender, &walked.event).unwrap_or_else(|| id.clone()));
+        let key = found.receipt_key.or_else(|| recipient.key(sender, &walked.event));
+        let key = key::plain(key.unwrap_or_else(|| id.clone()));
         let (origin, detail) = match recipient.receiver() {
             Some(receiver) => (Origin::Event(outbox_index, id), effects::describe_lost(receiver)),
             None => (

@@ -194,7 +194,7 @@ impl Discrepancy {
         self.event_id().filter(|_| self.is_lost() && is_of_outbox)
     }
 
-    pub(super) fn record(&self) -> DiscrepancyRecord {
+    pub fn record(&self) -> DiscrepancyRecord {
         DiscrepancyRecord {
             kind: self.kind.word().into(),
             key: self.key.clone(),

@@ -272,7 +272,7 @@ impl Recipient {
     }
 
     /// Returns the consumer's business key, or `None` if the event has none.
-    pub(super) fn key(&self, sender: &Sender, event: &Event) -> Option<String> {
+    pub fn key(&self, sender: &Sender, event: &Event) -> Option<String> {
         let (receiver, bindings) = match &self.role {
             RecipientRole::Consumer(receiver, bindings) => (receiver, bindings),
             // The client package that writes markers never sees the event's own id. A handler with `applied.table`

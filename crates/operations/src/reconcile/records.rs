@@ -4,7 +4,8 @@
 //! Each step of a lookup handles a whole batch, and skips the events that an earlier step has found:
 //!
 //! 1. Search by key. For a consumer, that is the business key, and a marker of another event is checked for a
-//!    conflict. For a handler, it is the id of the push, and then the business key.
+//!    conflict. For a handler, it is the id of the push, then the key in the *receipt* with which it has answered
+//!    the push, and without one the consumer's business key.
 //! 2. For a consumer that consign runs, search its parked messages, dead letters and other tables.
 //! 3. Search by event id, in case the service computes its keys in code. This needs an index, except for a handler
 //!    with so few markers that all can be read (a *small table*).
@@ -17,6 +18,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use consign_config::parts;
+use consign_core::effect::Receipt;
 use consign_core::event::{Event, EventId};
 use consign_core::ports::{InboxStore, StoreError};
 use consign_core::verification::Declared;
@@ -49,6 +51,13 @@ pub(crate) struct NotVerified {
     pub reason: String,
     /// Whether a query failed. Otherwise the setup does not allow a verification.
     pub is_failure: bool,
+}
+
+/// The result of looking up one event.
+pub(crate) struct Found {
+    pub record: Record,
+    /// The key of the marker that a push handler has named in its answer.
+    pub receipt_key: Option<String>,
 }
 
 /// The opened records of one recipient.
@@ -225,11 +234,13 @@ impl Records {
 
     /// Returns what the config declares about an event type. The declaration is ignored while an absent record
     /// proves nothing: the recipient has no marker at all, or a handler's markers cannot be searched by event id.
-    pub fn declaration_of(&self, event_type: &str) -> Declared {
+    pub fn declaration_of(&self, event_type: &str, has_receipt: bool) -> Declared {
         let recipient = &self.recipient;
         let may_write_no_markers = self.was_empty && recipient.has_markers();
         let may_hide_own_keys = recipient.receiver().is_none() && self.needed_index().is_some();
-        if may_write_no_markers || may_hide_own_keys || !recipient.declares(event_type) {
+        if has_receipt && !may_write_no_markers {
+            Declared::Receipt
+        } else if may_write_no_markers || may_hide_own_keys || !recipient.declares(event_type) {
             Declared::Nothing
         } else if recipient.declares_key() {
             Declared::TypeAndKey
@@ -274,6 +285,15 @@ impl Records {
 
     /// Returns the record of each of at most [`EVENTS_MAX`] events of one outbox, in order.
     pub async fn look_up(&self, sender: &Sender, events: &[&Event]) -> anyhow::Result<Vec<Record>> {
+        Ok(self.look_up_with_receipts(sender, events).await?.into_iter().map(|found| found.record).collect())
+    }
+
+    /// Like [`Self::look_up`], and also returns the keys that a push handler has named.
+    pub async fn look_up_with_receipts(
+        &self,
+        sender: &Sender,
+        events: &[&Event],
+    ) -> anyhow::Result<Vec<Found>> {
         let recipient = &self.recipient;
         let mut searches: Vec<RecordSearch<'_>> = (events.iter())
             .map(|event| RecordSearch {
@@ -282,6 +302,7 @@ impl Records {
                 record: Record::Unmatchable,
                 has_marker_without_id: false,
                 has_marker_of_sibling: false,
+                receipt_key: None,
             })
             .collect();
 
@@ -306,16 +327,24 @@ impl Records {
             // A handler deduplicates by the id of the push, or by the consumer's key.
             let message_id = |search: &RecordSearch<'_>| Some(search.message_id.clone());
             self.find_keys(not_found_yet(&mut searches), message_id).await?;
-            self.find_keys(self.update_renewed_ids(sender, not_found_yet(&mut searches)).await?, message_id)
+            self.find_keys(self.read_answers(sender, not_found_yet(&mut searches)).await?, message_id)
                 .await?;
-            let other_key =
-                |search: &RecordSearch<'_>| business_key(search).filter(|key| *key != search.message_id);
+            let other_key = |search: &RecordSearch<'_>| {
+                search
+                    .receipt_key
+                    .clone()
+                    .or_else(|| business_key(search))
+                    .filter(|key| *key != search.message_id)
+            };
             self.find_keys(not_found_yet(&mut searches), other_key).await?;
         }
 
         self.find_event_ids(not_found_yet(&mut searches), |id| Some(id.to_owned())).await?;
         self.find_event_ids(not_found_yet(&mut searches), |id| recipient.derived_id(id)).await?;
-        Ok(searches.into_iter().map(|search| search.record).collect())
+        Ok(searches
+            .into_iter()
+            .map(|RecordSearch { record, receipt_key, .. }| Found { record, receipt_key })
+            .collect())
     }
 
     /// Sets the record of each search for which `key_of` returns a key.
@@ -345,9 +374,9 @@ impl Records {
         Ok(())
     }
 
-    /// Updates the `message_id` of the pushes that were sent under a new idempotency key, as a corrected event is,
-    /// and returns only those searches.
-    async fn update_renewed_ids<'s, 'e>(
+    /// Adds the handler's receipts to the searches. Also updates the `message_id` of the pushes that were sent under a new
+    /// idempotency key, as a corrected event is, and returns only those searches.
+    async fn read_answers<'s, 'e>(
         &self,
         sender: &Sender,
         mut searches: Vec<&'s mut RecordSearch<'e>>,
@@ -356,6 +385,15 @@ impl Records {
             let ids: Vec<EventId> = searches.iter().map(|search| search.event.id.clone()).collect();
             let calls = sender.store.clone()?.effects(&ids).await?;
             searches.retain_mut(|search| {
+                let answer = calls.done(search.event.id.as_str()).map(|result| &result.answer);
+                if let Some(answer) = answer.filter(|_| self.recipient.has_markers()) {
+                    search.receipt_key = answer.marker_key().map(str::to_owned);
+                    if answer.receipt == Some(Receipt::Skipped) {
+                        search.record = Record::Accounted;
+                        return false;
+                    }
+                }
+
                 let id = self.recipient.webhook_id(sender, calls.key(&search.event.id));
                 let is_new = id != search.message_id;
                 search.message_id = id;
@@ -419,6 +457,7 @@ struct RecordSearch<'e> {
     has_marker_without_id: bool,
     /// Whether the key has the marker of another outbox's event, which may have the same id.
     has_marker_of_sibling: bool,
+    receipt_key: Option<String>,
 }
 
 fn not_found_yet<'s, 'e>(searches: &'s mut [RecordSearch<'e>]) -> Vec<&'s mut RecordSearch<'e>> {

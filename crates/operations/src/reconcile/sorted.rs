@@ -21,7 +21,7 @@ use super::outcome::Origin;
 pub const PIECES_MAX: u32 = 200;
 
 /// Format version of the work folder. A run cannot resume from a different version.
-pub const FORMAT: u32 = 6;
+pub const FORMAT: u32 = 7;
 
 /// The key and value of one row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use consign_config::RouteTarget;
+use consign_config::parts::Store;
+use consign_config::{Config, RouteTarget};
 use consign_core::ports::StoreError;
 use consign_store::Outbox;
 use consign_store::operators::entry::{EntrySubject, VersionedEntry};
 use consign_store::outbox::queries::relays::{RelayActivity, relay_activity};
 
-use super::RelayedTable;
 use super::entry::{Entry, unknown_record};
+use super::{RelayedTable, sole_inbox};
 
 /// Who uses an outbox that a worker wants.
 #[derive(Debug)]
@@ -53,6 +54,15 @@ pub async fn reserve_outbox(
             return Ok(user);
         }
     }
+}
+
+/// Returns whether the config's outbox is reserved for workers, and none of them is running.
+pub(crate) async fn lacks_worker(config: &Config, store: &Store) -> anyhow::Result<bool> {
+    let (Some(inbox), [outbox]) = (sole_inbox(config), config.outboxes.as_slice()) else { return Ok(false) };
+    let stored = VersionedEntry::read(&store.home, EntrySubject::Destinations).await?;
+    let is_own = |record: RelayedTable| record.has_worker() && record.inbox.as_deref() == Some(inbox);
+    let is_reserved = Entry::parse(stored.text.as_deref()).is_ok_and(|entry| entry.tables().any(is_own));
+    Ok(is_reserved && relay_activity(&store.outbox(outbox)?).await? != RelayActivity::Running)
 }
 
 /// Looks at the records in other schemas, and then for a running relay. A relay that has stopped and left no record

@@ -20,7 +20,7 @@ use consign_core::value::Timestamp;
 use consign_store::inbox::trace::{REPLACED, is_provisional};
 use consign_store::outbox::ordered::blockers::{Blocker, BlockerCause};
 use consign_store::record::REPROCESSING;
-use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
+use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedParked, TracedRecord};
 
 use super::Contents;
 use super::links::LinkTarget;
@@ -394,19 +394,8 @@ pub fn effect(
                 format!("the marker of {key} has comparison version {version}, which is not in the config");
             lines.unknown(stage, Reason::OtherComparison, &why);
         }
-        ConsumerState::Parked => {
-            let parked = found.parked.clone().unwrap_or_default();
-            let text = format!(
-                "the message is stored for a retry at the time shown: {}; attempts so far: {}",
-                parked.detail, parked.attempts
-            );
-            lines.fact(stage, Evidence::Missing, parked.due_at.as_ref(), text);
-        }
-        ConsumerState::Dead(record) => {
-            let reason = record.reason.as_deref().unwrap_or_default();
-            let text = format!("the message was dead-lettered: {reason}");
-            report_with_resolution(lines, stage, Some(record), &text, DEAD_DELIVERY);
-        }
+        ConsumerState::Parked => parked(lines, stage, &found.parked.clone().unwrap_or_default()),
+        ConsumerState::Dead(record) => dead_letter(lines, stage, record),
         ConsumerState::Stale => {
             let guard = operation.and_then(|operation| operation.guard.as_ref());
             let text = if guard.is_some_and(|guard| guard.has_last_version(found.progress.as_ref())) {
@@ -443,6 +432,19 @@ pub fn effect(
             lines.fact(stage, Evidence::Missing, None, text);
         }
     }
+}
+
+pub fn parked(lines: &mut TraceLines<'_>, stage: (Handoff, &str), parked: &TracedParked) {
+    let text = format!(
+        "the message is stored for a retry at the time shown: {}; attempts so far: {}",
+        parked.detail, parked.attempts
+    );
+    lines.fact(stage, Evidence::Missing, parked.due_at.as_ref(), text);
+}
+
+pub fn dead_letter(lines: &mut TraceLines<'_>, stage: (Handoff, &str), record: &TracedRecord) {
+    let text = format!("the message was dead-lettered: {}", record.reason.as_deref().unwrap_or_default());
+    report_with_resolution(lines, stage, Some(record), &text, DEAD_DELIVERY);
 }
 
 /// Determines an event's state from the records in the consumer's database.

@@ -1,4 +1,4 @@
-//! Looks up a business key among the markers of all consumers, and of the handlers that they push to.
+//! Looks up a business key among the markers, conflicts, parked messages and dead letters of all consumers, and of the handlers that they push to.
 //!
 //! `consign trace` does this if its argument is no event id. The markers lead to the events, and show their effects
 //! even after the outbox rows are deleted.
@@ -9,12 +9,13 @@
 
 use consign_config::Config;
 use consign_store::inbox::trace::KeyRecords;
+use consign_store::trace::TracedDelivery;
 use futures_util::future::{join, join_all};
 
-use super::judge::PARTLY_APPLIED;
+use super::judge::{self, PARTLY_APPLIED};
 use super::report::{Evidence, Handoff, TraceLines};
 use crate::owner::Owner;
-use crate::places::{Answer, Places};
+use crate::places::{Answer, Places, Receiver, query};
 
 /// The records of one key under one consumer name.
 pub struct RecordsOfKey<'p> {
@@ -28,10 +29,17 @@ pub struct RecordsOfKey<'p> {
     /// Whether a marker shows only that the message was stored for a push.
     only_stores: bool,
     pub answer: Answer<KeyRecords>,
+    /// The parked messages and the dead letters, each with its message's id.
+    failed: Vec<(Option<String>, TracedDelivery)>,
 }
 
 pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<RecordsOfKey<'p>> {
     let of_consumers = places.receivers.iter().map(|receiver| async move {
+        // Read the tables in the order that a message moves through them, so a move cannot hide it.
+        let (failed, answer) = match read_failed(receiver, key).await {
+            Ok(failed) => (failed, receiver.key(key).await),
+            Err(failure) => (Vec::new(), Err(failure)),
+        };
         RecordsOfKey {
             name: &receiver.name,
             owner: places.owner(&receiver.name),
@@ -39,7 +47,8 @@ pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<RecordsOfKey<'p>>
             is_of_handler: false,
             is_direct: false,
             only_stores: receiver.consumer.push_to().is_some(),
-            answer: receiver.key(key).await,
+            answer,
+            failed,
         }
     });
     let of_handlers = places.handlers.iter().map(|handler| async move {
@@ -51,23 +60,49 @@ pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<RecordsOfKey<'p>>
             is_direct: handler.is_direct,
             only_stores: false,
             answer: handler.key(key).await,
+            failed: Vec::new(),
         }
     });
     let (of_consumers, of_handlers) = join(join_all(of_consumers), join_all(of_handlers)).await;
     of_consumers.into_iter().chain(of_handlers).collect()
 }
 
+async fn read_failed(receiver: &Receiver, key: &str) -> Answer<Vec<(Option<String>, TracedDelivery)>> {
+    if receiver.consumer.is_external() {
+        return Ok(Vec::new());
+    }
+    query(receiver.inbox.clone()?.trace_failed(receiver.consumer.consumer.name(), key)).await
+}
+
 impl RecordsOfKey<'_> {
+    /// Returns whether all tables have answered, and none has the key.
+    pub fn is_absent(&self) -> bool {
+        self.answer.is_ok()
+            && self.marker().is_none()
+            && self.failed.is_empty()
+            && self.events().next().is_none()
+    }
+
+    /// Reports the parked messages and the dead letters that have this id, or no id.
+    pub fn report_failed(&self, lines: &mut TraceLines<'_>, message_id: Option<&str>) {
+        let stage = (Handoff::Effect, self.name);
+        for (_, found) in self.failed.iter().filter(|(id, _)| id.as_deref() == message_id) {
+            found.parked.iter().for_each(|parked| judge::parked(lines, stage, parked));
+            found.dead.iter().for_each(|dead| judge::dead_letter(lines, stage, dead));
+        }
+    }
+
     /// Returns the records if they include a marker.
     pub fn marker(&self) -> Option<&KeyRecords> {
         self.answer.as_ref().ok().filter(|records| records.traced.applied || records.is_partial)
     }
 
-    /// Returns the ids of the events that the marker and the conflicts name. A handler's marker names a push.
+    /// Returns the ids of the events that the records name. A handler's marker names a push.
     pub fn events(&self) -> impl Iterator<Item = &String> {
         self.answer
             .iter()
             .flat_map(|records| records.traced.event_id.iter().chain(&records.traced.conflicting))
+            .chain(self.failed.iter().filter_map(|(id, _)| id.as_ref()))
     }
 
     /// Reports the marker, if there is one. `suffix` ends the sentence about a key that was applied.

@@ -56,7 +56,9 @@ pub fn report(
         }
         None if records.results.contains_key(id) => {}
         None if retries_safely => {
-            lines.fact(here, Evidence::Missing, None, "the handler has not accepted the push");
+            let key =
+                records.reference(id).map(|key| format!(" with the business key {key}")).unwrap_or_default();
+            lines.fact(here, Evidence::Missing, None, format!("the handler has not accepted the push{key}"));
         }
         None => lines.fact(
             here,
@@ -106,7 +108,7 @@ fn report_result(lines: &mut TraceLines<'_>, sender: &Sender, result: &ResultRec
     let mut text = format!("{how}: key {key}");
     for (name, value) in [
         ("status", &status),
-        ("reference", &answer.reference),
+        (if is_handler { "business key" } else { "reference" }, &answer.reference),
         ("request", &answer.request_id),
         ("follow-up", &answer.follow_up),
         ("body", &body),

@@ -71,6 +71,8 @@ pub enum Reason {
     InDoubt,
     /// Older rows were not searched.
     NotSearched,
+    /// The handler of an unsent push has not named its business key.
+    KeyNotKnown,
     /// The search of a topic gave up, or found no record.
     NotInTopic,
 }
@@ -164,6 +166,7 @@ impl Reason {
             Self::NotQueryable => "unaskable",
             Self::InDoubt => "doubtful",
             Self::NotSearched => "not_searched",
+            Self::KeyNotKnown => "key_not_known",
             Self::NotInTopic => "not_in_topic",
         }
     }
@@ -199,7 +202,10 @@ impl Reason {
                 "a duplicate is harmless, because consumers recognize it by its id and business key"
             }
             Self::InDoubt => "look up that key at the provider",
-            Self::NotSearched => "trace the event's id, or create an index on the column",
+            Self::NotSearched => {
+                "trace the event's id, create an index on the column, or raise --lookup-timeout"
+            }
+            Self::KeyNotKnown => "trace the event's id or its aggregate",
             Self::NotInTopic => "read the topic with kcat, and look for the id in the header ce_id",
         }
     }

@@ -1,7 +1,7 @@
 //! Finds the events for `consign trace` by business key or aggregate, and passes each id to [`super::by_id`].
 //!
-//! A key is searched both in the outboxes and in the consumers' markers and conflicts ([`RecordsOfKey`]), because
-//! either may have been purged. If nothing is found, the report says where it searched, and when those rows are
+//! A key is searched both in the outboxes and in the consumers' tables ([`RecordsOfKey`]), because either may have
+//! been purged. `other_names` finds the keys and ids that no column of an outbox has. If nothing is found, the report says where it searched, and when those rows are
 //! deleted.
 //!
 //! Each line of the report belongs to a [`Handoff`], a step on the event's path: `Intent` is the outbox row, and
@@ -16,13 +16,14 @@ use super::by_id::{EventLookup, FailedLookups, days, deletion, trace_event, trac
 use super::history::{HistorySearch, NEWEST_ROWS};
 use super::keys::{self, RecordsOfKey};
 use super::links::LinkTarget;
+use super::other_names::{self, has_push_without_key};
 use super::report::Report;
 use super::report::{Evidence, Handoff, Reason, TraceLines};
 use super::{Tracer, markers_kept};
 use crate::places::{Answer, Places, QueryError, Sender, query};
 
 /// Maximum number of events traced per aggregate or key, newest first.
-const EVENTS_MAX: u32 = 20;
+pub const EVENTS_MAX: u32 = 20;
 
 /// Precedes the time at which a search stopped.
 pub const DUE_BEFORE: &str = "events due before ";
@@ -78,18 +79,34 @@ async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> EventLook
 /// `as_id` is the result of looking `text` up as an event id.
 async fn by_key(tracer: Tracer<'_>, report: &mut Report, text: &str, as_id: EventLookup) {
     let key_records = keys::look_up(tracer.places, text).await;
-    let search = OutboxSearch::run(tracer, Sought::Key(text)).await;
-    let mut events = distinct_events(&key_records, &search.events());
-    if matches!(as_id, EventLookup::Traced | EventLookup::RowGone) {
+    let mut search = OutboxSearch::run(tracer, Sought::Key(text)).await;
+    let is_event_id = matches!(as_id, EventLookup::Traced | EventLookup::RowGone);
+    let named =
+        other_names::find(tracer.places, (text, is_event_id), &key_records, &mut search.failures).await;
+    let in_outboxes: Vec<&str> =
+        search.events().into_iter().chain(named.events.iter().map(String::as_str)).collect();
+    let mut events = distinct_events(&key_records, &in_outboxes);
+    if is_event_id {
         events.retain(|event_id| event_id != text);
     }
     for event_id in &events {
         trace_with_key(tracer, report, event_id, text, &key_records).await;
     }
 
+    let is_key_absent =
+        events.is_empty() && as_id == EventLookup::Absent && key_records.iter().all(RecordsOfKey::is_absent);
+    let may_be_unsent = is_key_absent && search.find_push_without_key().await;
+
+    report_records_without_event(report, text, &key_records);
     let lines = &mut TraceLines::of(text, report);
-    report_markers_without_event(lines, text, &key_records);
     search.report_limits(lines);
+    if named.has_more {
+        lines.gap("earlier events", Reason::NotSearched, format!("only {EVENTS_MAX} events are traced"));
+    }
+    if named.is_partial {
+        let why = "no table stores this name, and the time ran out while it was computed for each event";
+        lines.gap("whether older events match", Reason::NotSearched, why);
+    }
     search.failures.report(tracer.places, lines);
     for keyed in &key_records {
         if let Err(failure) = &keyed.answer {
@@ -98,16 +115,19 @@ async fn by_key(tracer: Tracer<'_>, report: &mut Report, text: &str, as_id: Even
     }
     if events.is_empty() {
         // After a failed lookup, the event may exist although the other tables lack this text.
-        let is_key_absent = key_records.iter().all(|keyed| keyed.answer.is_ok() && keyed.marker().is_none());
-        if as_id == EventLookup::Absent && is_key_absent && search.failures.is_empty() {
+        if is_key_absent && search.failures.is_empty() && !named.is_partial {
             search.report_absence(lines);
             report_absent_key(lines, &key_records);
+            if may_be_unsent {
+                let why = "a push handler computes its keys, and has not named those of some unsent events";
+                lines.gap("whether an unsent event has this key", Reason::KeyNotKnown, why);
+            }
         }
         tracer.report_unreadable_configs(lines);
     }
 }
 
-/// Returns the events that markers and conflicts name, and then the others that the outboxes have.
+/// Returns the events that the consumers' records name, and then the others that the outboxes have.
 fn distinct_events(key_records: &[RecordsOfKey<'_>], in_outboxes: &[&str]) -> Vec<String> {
     // A listener's marker may name an event of an outbox by its RocketMQ message id.
     let is_alias =
@@ -141,7 +161,7 @@ async fn trace_with_key(
     }
 }
 
-/// Reports an event that appears only in markers and conflicts.
+/// Reports an event that appears only in the consumers' records.
 fn report_without_row(
     report: &mut Report,
     event_id: &str,
@@ -166,16 +186,22 @@ fn report_without_row(
             lines.fact(here, Evidence::Missing, None, text);
             lines.link(LinkTarget::Conflicts);
         }
+        keyed.report_failed(&mut lines, Some(event_id));
     }
 }
 
-/// Reports the markers that no event's path includes.
-fn report_markers_without_event(lines: &mut TraceLines<'_>, key: &str, key_records: &[RecordsOfKey<'_>]) {
+/// Reports the records that no event's path includes.
+fn report_records_without_event(report: &mut Report, key: &str, key_records: &[RecordsOfKey<'_>]) {
     for keyed in key_records {
+        let is_proved = (report.facts.iter()).any(|fact| {
+            (fact.handoff, fact.evidence) == (Handoff::Effect, Evidence::Proved) && fact.place == keyed.name
+        });
+        let lines = &mut TraceLines::about(keyed.owner.clone(), key, report);
+        keyed.report_failed(lines, None);
         let Some(records) = keyed.marker() else { continue };
         match &records.traced.event_id {
             None => keyed.report_marker(lines, "the key", ", but the marker does not store the event id"),
-            Some(push) if keyed.is_of_handler => {
+            Some(push) if keyed.is_of_handler && !(keyed.is_direct && is_proved) => {
                 keyed.report_marker(lines, key, &format!(" by the push {push}"));
             }
             Some(_) => {}
@@ -188,7 +214,7 @@ fn report_absent_key(lines: &mut TraceLines<'_>, key_records: &[RecordsOfKey<'_>
     // A handler need not keep its markers in this table.
     for keyed in key_records.iter().filter(|keyed| !keyed.is_of_handler) {
         let text = format!(
-            "no marker and no conflict has this key; `consign purge --markers` deletes markers after {}",
+            "no marker, conflict, parked message or dead letter has this key; `consign purge --markers` deletes markers after {}",
             days(markers_kept(keyed.config))
         );
         lines.with_owner(keyed.owner.clone()).fact(
@@ -225,6 +251,18 @@ impl<'a> OutboxSearch<'a> {
             }
         }
         search
+    }
+
+    /// Returns whether an outbox has an unsent push whose key is not known.
+    async fn find_push_without_key(&mut self) -> bool {
+        for sender in &self.places.senders {
+            match has_push_without_key(sender).await {
+                Ok(true) => return true,
+                Ok(false) => {}
+                Err(failure) => self.failures.add(sender, failure),
+            }
+        }
+        false
     }
 
     fn events(&self) -> Vec<&str> {

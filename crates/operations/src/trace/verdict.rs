@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::report::{Evidence, Fact, Handoff, Report};
+use super::report::{Evidence, Fact, Handoff, Reason, Report};
 
 /// What has become of an event.
 #[derive(Debug, PartialEq, Eq)]
@@ -20,10 +20,16 @@ pub enum TraceVerdict<'r> {
     /// A step cannot be determined.
     Unknown,
     NotFound,
+    /// Nothing has the key, but it may be that of an unsent push.
+    KeyNotKnown,
 }
 
 impl<'r> TraceVerdict<'r> {
     pub fn of(report: &'r Report, event: &str) -> Self {
+        if report.unknown.iter().any(|gap| gap.event == event && gap.reason == Reason::KeyNotKnown) {
+            return Self::KeyNotKnown;
+        }
+
         let facts: Vec<&Fact> = report.facts.iter().filter(|fact| fact.event == event).collect();
         let is_unknown = facts.iter().any(|fact| fact.evidence == Evidence::Unknown)
             || report.unknown.iter().any(|gap| gap.event == event && gap.is_failed_lookup());
@@ -65,6 +71,9 @@ impl fmt::Display for TraceVerdict<'_> {
             }
             Self::Unknown => formatter.write_str("unknown, because a step cannot be checked"),
             Self::NotFound => formatter.write_str("not found"),
+            Self::KeyNotKnown => formatter.write_str(
+                "not known yet, because some events wait for the handler that computes their keys",
+            ),
         }
     }
 }

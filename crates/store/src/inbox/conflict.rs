@@ -79,11 +79,13 @@ async fn list(session: &mut Session<'_>, filter: &ConflictFilter) -> Result<Vec<
     let filters = [
         (Flag::CONSUMER, filter.consumer.is_some()),
         (Flag::KEY, filter.key.is_some()),
+        (Flag::BEFORE_ID, filter.before_id.is_some()),
         (Flag::UNRESOLVED, filter.unresolved_only),
     ];
     let text = session.own_with_flags(CONFLICT_SELECT, filters);
     let select = query(&text).set("bytes_max", LIST_PAYLOAD_BYTES as u64).set("limit", filter.limit);
-    let select = select.set("consumer", &filter.consumer).set("key", &filter.key);
+    let select =
+        select.set("consumer", &filter.consumer).set("key", &filter.key).set("before_id", filter.before_id);
     let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
     Ok(rows.iter().map(decode_conflict).collect::<Result<_, _>>()?)
 }

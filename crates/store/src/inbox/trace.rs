@@ -20,7 +20,10 @@ use crate::operators::record::draft::comparison_digest;
 use crate::operators::record::draft::identity::{MessageIdentity, StoredMessages};
 use crate::operators::record::{REPROCESSED, REPROCESSING, SKIPPED};
 use crate::operators::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
-use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_FIND};
+use crate::sql::{
+    CONFLICT_FIND, DEAD_DELIVERY_FIND, DEAD_DELIVERY_OF_KEY, File, MARKER_FIND, PARKED_FIND, PARKED_OF_KEY,
+    PROGRESS_FIND,
+};
 
 /// Maximum number of conflicts reported for one business key.
 const CONFLICTS_MAX: usize = 100;
@@ -136,6 +139,42 @@ impl<D: Backend> Inbox<D> {
                 .and_then(|operation| progress.get(&operation.guard.as_ref()?.aggregate)?.first().cloned()),
         });
         Ok(traced.collect())
+    }
+
+    /// Returns the parked messages and the dead letters that have this business key, each with its message's id.
+    pub async fn trace_failed(
+        &self,
+        consumer: &str,
+        key: &str,
+    ) -> Result<Vec<(Option<String>, TracedDelivery)>, StoreError> {
+        let consumer = consumer.to_owned();
+        let keys = [key.to_owned()];
+        let parked = |row: &Row| {
+            Ok((
+                row.get("message_id")?,
+                TracedDelivery { parked: Some(read_parked(row)?), ..Default::default() },
+            ))
+        };
+        let dead = |row: &Row| {
+            Ok((
+                row.get("message_id")?,
+                TracedDelivery { dead: Some(read_record(row)?), ..Default::default() },
+            ))
+        };
+
+        let reading = self.store().read(move |session| {
+            async move {
+                let parked =
+                    find_records(session, (PARKED.0, PARKED.1, PARKED_OF_KEY), &consumer, &keys, parked)
+                        .await?;
+                let dead =
+                    find_records(session, (DEAD.0, DEAD.1, DEAD_DELIVERY_OF_KEY), &consumer, &keys, dead)
+                        .await?;
+                Ok(parked.into_values().chain(dead.into_values()).flatten().collect())
+            }
+            .boxed()
+        });
+        reading.await
     }
 
     /// Returns whether the marker table has the standard column `column`.

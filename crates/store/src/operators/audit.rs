@@ -12,13 +12,20 @@ use crate::driver::failure::with_migration_advice;
 use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::operators::record::draft::{AuditDraft, truncated_name};
 use crate::operators::record::{Audit, AuditLine};
 use crate::sql::{AUDIT_INSERT, AUDIT_SELECT};
 
 impl Database {
-    /// Returns up to `limit` audit entries with an id below `before`, newest first.
-    pub async fn audit(&self, before: i64, limit: u32) -> Result<Vec<AuditLine>, StoreError> {
+    /// Returns up to `limit` audit entries with an id below `before`, newest first. With `text`, only those that
+    /// contain it.
+    pub async fn audit(
+        &self,
+        before: i64,
+        text: Option<&str>,
+        limit: u32,
+    ) -> Result<Vec<AuditLine>, StoreError> {
         let line = |row: &Row| {
             Ok(AuditLine {
                 id: row.get("id")?,
@@ -28,8 +35,9 @@ impl Database {
                 by: Audit { actor: row.get("actor")?, detail: row.get("detail")? },
             })
         };
-        let select = query(&Sql::own(self.dialect(), AUDIT_SELECT));
-        self.list(select.set("before", before).set("limit", limit), line).await
+        let select =
+            query(&Sql::own_with_flags(self.dialect(), AUDIT_SELECT, [(Flag::BY_TEXT, text.is_some())]));
+        self.list(select.set("before", before).set("text", text).set("limit", limit), line).await
     }
 
     /// Writes an audit entry in its own transaction, for an action that changes no other row.

@@ -53,6 +53,8 @@ pub struct ConflictFilter {
     pub consumer: Option<String>,
     /// Only conflicts with this business key.
     pub key: Option<String>,
+    /// Only conflicts with a lower id, for the next page.
+    pub before_id: Option<i64>,
     /// Only unresolved conflicts.
     pub unresolved_only: bool,
     /// Maximum number of results.
@@ -223,7 +225,7 @@ pub struct PurgeReport {
 
 impl Default for ConflictFilter {
     fn default() -> Self {
-        Self { consumer: None, key: None, unresolved_only: false, limit: 100 }
+        Self { consumer: None, key: None, before_id: None, unresolved_only: false, limit: 100 }
     }
 }
 

@@ -13,7 +13,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use consign_core::effect::{Answer, InDoubtCall, LearntBy, Verdict, key_of};
+use consign_core::effect::{Answer, InDoubtCall, LearntBy, Receipt, Verdict, key_of};
 use consign_core::event::EventId;
 use consign_core::route::DestinationName;
 
@@ -47,6 +47,8 @@ pub struct InDoubtRecord {
     pub key: Option<String>,
     /// The call with an unknown outcome; `None` if no call can have taken effect.
     pub doubt: Option<InDoubtCall>,
+    /// The provider's reference from a late response, or the business key that a failing push handler has named.
+    pub reference: Option<String>,
     /// The provider's reference from a second, late response.
     pub second_reference: Option<String>,
 }
@@ -85,6 +87,12 @@ impl EffectRecords {
         self.doubts.get(id)?.doubt.as_ref().filter(|_| self.done(id).is_none())
     }
 
+    /// Returns the reference in the event's records. That of a push is its business key.
+    pub fn reference(&self, id: &str) -> Option<&str> {
+        let of_result = self.results.get(id).and_then(|result| result.answer.reference.as_deref());
+        of_result.or_else(|| self.doubts.get(id)?.reference.as_deref())
+    }
+
     /// Returns the idempotency key for the event's calls.
     pub fn key(&self, id: &EventId) -> String {
         let given = self.doubts.get(id.as_str()).and_then(|doubt| doubt.key.clone());
@@ -116,6 +124,7 @@ impl InDoubtRecord {
             key: row.get("effect_key")?,
             // A row that only assigns an idempotency key has no start time.
             doubt: duration(row, "since_micros")?.map(in_doubt).transpose()?,
+            reference: row.get("reference")?,
             second_reference: row.get("second_reference")?,
         })
     }
@@ -150,6 +159,7 @@ fn decode_answer(row: &Row) -> Result<Answer, sqlx::Error> {
         learnt_by: others.find(|source| source.word() == learnt_by).unwrap_or(LearntBy::Answer),
         status: row.get::<Option<i64>>("status")?.and_then(|status| status.try_into().ok()),
         reference: row.get("reference")?,
+        receipt: Receipt::ALL.into_iter().find(|receipt| receipt.word() == learnt_by),
         request_id: row.get("request_id")?,
         body: row.get::<Option<Vec<u8>>>("body")?.unwrap_or_default().into(),
         body_cut: row.get("body_cut")?,
@@ -162,7 +172,7 @@ fn bind_answers<'a>(statement: Query, answers: &(impl Iterator<Item = &'a Answer
     let each = || answers.clone();
     statement
         .list("outcome", each().map(|answer| answer.verdict.word()))
-        .list("learnt_by", each().map(|answer| answer.learnt_by.word()))
+        .list("learnt_by", each().map(|answer| answer.receipt.map_or(answer.learnt_by.word(), Receipt::word)))
         .list("status", each().map(|answer| answer.status))
         .list("reference", each().map(|answer| answer.reference.as_deref().map(bind_provider_id)))
         .list("request_id", each().map(|answer| answer.request_id.as_deref().map(bind_provider_id)))

@@ -38,6 +38,7 @@ async fn site(place: Place) -> (Site, Outbox) {
 
 fn copy(number: usize) -> OutgoingCall {
     OutgoingCall {
+        reference: None,
         id: EventId::stored("e"),
         destination: DestinationName::new("pay"),
         token: number.to_string(),

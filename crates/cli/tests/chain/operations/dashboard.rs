@@ -38,7 +38,7 @@ const ACTIONS: [(&str, &str); 8] = [
     ("/dead", "action=try&id=delivery:1"),
     ("/dead", "action=discard&id=delivery:1&note=T-1&count=1"),
     ("/event?id=e-2", "action=replay"),
-    ("/conflict/1", "action=keep"),
+    ("/conflict/1", "action=keep&count=1"),
     ("/reconcile", "action=run"),
     ("/flow?consumer=points-award", "action=pause"),
     ("/flow?consumer=points-award", "action=resume"),
@@ -145,8 +145,11 @@ async fn every_route_checks_the_token_and_the_origin() {
     deployment
         .until(WAIT_LIMIT, "SELECT COUNT(DISTINCT action) FROM consign_audit WHERE actor = 'mei'", 7)
         .await;
-    assert_eq!(operator.on_a_page().post("/conflict/1", "action=reprocess&note=late").await.status(), 409);
-    operator.until("/reconcile", "consistent").await;
+    assert_eq!(
+        operator.on_a_page().post("/conflict/1", "action=reprocess&note=late&count=1").await.status(),
+        409
+    );
+    deployment.until_at_least(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_reconcile", 1).await;
     assert!(!program.log().contains("the-token-of"));
 }
 
@@ -436,4 +439,32 @@ async fn every_page_shows_when_a_database_outage_began() {
     assert_eq!((client.get("/healthz").await.status(), client.get("/dead").await.status()), (200, 503));
     database.heal();
     assert!(!client.until("/dead", "No dead letters").await.contains(UNAVAILABLE));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_published_once_a_pause_is_shown_as_complete() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let program = Child::monitored("relay", &deployment.config, &[]);
+    let client = Client::of(&program).await.on_a_page();
+    deployment.insert_payment("e-0", 1, 7, 1).await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+
+    client.post("/flow?destination=main", "action=pause").await;
+
+    let mut events = 0;
+    while !client.get("/flow").await.body.contains("paused for") {
+        events += 1;
+        deployment.insert_payment(&format!("e-{events}"), events, 7, 1).await;
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+    }
+    let sent = deployment.count_status("SENT").await;
+    deployment.insert_payment("late", 9_999, 7, 1).await;
+    deployment
+        .until(
+            WAIT_LIMIT,
+            "SELECT COUNT(*) FROM outbox_event WHERE event_id = 'late' AND last_error LIKE 'paused%'",
+            1,
+        )
+        .await;
+    assert_eq!(deployment.count_status("SENT").await, sent);
 }

@@ -215,12 +215,14 @@ async fn the_page_of_an_in_doubt_call_offers_the_actions_that_succeed() {
     assert_eq!(offered("/event?id=e-1").await, ["done", "declined", "renew", "discard"]);
     assert!(!offered("/dead").await.contains(&"requeue".into()));
     for (id, form, status) in [
-        ("e-1", "action=done&reference=+", 422),
-        ("e-1", "action=done&reference=re_1&event=Unknown", 422),
-        ("e-1", "action=done&reference=re_1", 303),
-        ("e-1", "action=done&reference=re_2", 422),
+        ("e-1", "action=done&reference=+&count=1", 422),
+        ("e-1", "action=done&reference=re_1&event=Unknown&count=1", 422),
+        ("e-1", "action=done&reference=re_0", 200),
+        ("e-1", "action=done&reference=re_1&count=1", 303),
+        ("e-1", "action=done&reference=re_2&count=1", 422),
         ("e-2", "action=renew", 400),
-        ("e-2", "action=renew&note=T-1", 303),
+        ("e-2", "action=renew&note=T-1", 200),
+        ("e-2", "action=renew&note=T-1&count=1", 303),
     ] {
         assert_eq!(client.post(&format!("/effects?id={id}"), form).await.status(), status, "{form}");
     }
@@ -250,7 +252,11 @@ async fn an_in_doubt_call_can_be_recorded_as_declined(deployment: Deployment) {
         assert_contains(&decline(answered, &[], 1), &["not in doubt"]);
     }
     let client = Client::of(&relay).await.on_a_page();
-    for (form, status) in [("action=declined", 400), ("action=declined&note=T-1", 303)] {
+    for (form, status) in [
+        ("action=declined", 400),
+        ("action=declined&note=T-1", 200),
+        ("action=declined&note=T-1&count=1", 303),
+    ] {
         assert_eq!(client.post("/effects?id=e-2", form).await.status(), status, "{form}");
     }
     // The guide's config counts a refusal as confirmed.

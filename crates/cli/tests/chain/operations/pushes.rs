@@ -23,7 +23,8 @@ type Exchange = (String, Vec<u8>, u16);
 /// An endpoint. It answers 422 to a body with the word `reject`, and 500 to one with `fail`, until it is fixed.
 /// With the word `later`, it also asks for a retry in an hour. With `locked`, it fails as a client package does
 /// while the marker is locked. To `["hang"]`, it answers only once it is fixed. With `echo`, its error quotes the body.
-/// If the body ends in `"result:VALUE"]`, a failure has that value in `Consign-Result`.
+/// If the body ends in `"result:VALUE"]`, the answer has that value in `Consign-Result`, and with `"key:VALUE"`
+/// that in `Consign-Key`.
 pub struct Handler {
     pub url: String,
     state: Arc<Mutex<State>>,
@@ -106,8 +107,10 @@ async fn serve(mut stream: BufReader<TcpStream>, state: Arc<Mutex<State>>) -> Op
         }
         let retry_after = if text.contains("later") { "retry-after: 3600\r\n" } else { "" };
         let result = text.split_once("result:").and_then(|(_, result)| result.strip_suffix("\"]"));
-        let result = result.or(text.contains("locked").then_some("busy")).filter(|_| status != 204);
+        let result = result.or((text.contains("locked") && status != 204).then_some("busy"));
         let result = result.map(|result| format!("consign-result: {result}\r\n")).unwrap_or_default();
+        let key = text.split_once("\"key:").and_then(|(_, key)| key.split('"').next());
+        let key = key.map(|key| format!("consign-key: {key}\r\n")).unwrap_or_default();
         let answer = match status {
             500 if text.contains("locked") => locked_marker_answer(),
             422 | 500 if text.contains("echo") => text,
@@ -115,7 +118,7 @@ async fn serve(mut stream: BufReader<TcpStream>, state: Arc<Mutex<State>>) -> Op
         };
         let length = answer.len();
         let response = format!(
-            "HTTP/1.1 {status} Test\r\n{retry_after}{result}content-length: {length}\r\n\r\n{answer}"
+            "HTTP/1.1 {status} Test\r\n{retry_after}{result}{key}content-length: {length}\r\n\r\n{answer}"
         );
         stream.write_all(response.as_bytes()).await.ok()?;
     }

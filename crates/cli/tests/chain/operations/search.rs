@@ -2,18 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use crate::harness::command::{run_command, run_with_variables};
-use crate::harness::{Child, Deployment, assert_contains};
+use crate::harness::command::{run_command, run_with_variables, set_up};
+use crate::harness::events::numbers_table;
+use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::metrics::LISTEN;
 use crate::web::{Client, quoted};
 
 super::on_both! {
     filters_and_searches_find_exactly_the_matching_rows
     an_aggregate_or_a_key_is_found_in_all_retained_history
+    a_computed_key_finds_its_event_in_every_state
+    an_aggregate_is_found_in_all_history_of_an_adopted_table
 }
 super::on_postgres! {
     filters_and_searches_find_exactly_the_matching_rows
     an_aggregate_or_a_key_is_found_in_all_retained_history
+    a_computed_key_finds_its_event_in_every_state
+    an_aggregate_is_found_in_all_history_of_an_adopted_table
 }
 
 async fn filters_and_searches_find_exactly_the_matching_rows(deployment: Deployment) {
@@ -190,4 +195,84 @@ async fn the_dead_letter_of_a_consumer_is_found_by_its_aggregate() {
     deployment.dead_letter_orders(43..=43).await;
 
     assert_contains(&Client::of(&program).await.get("/dead?key=43").await.body, &["/delivery/1"]);
+}
+
+async fn a_computed_key_finds_its_event_in_every_state(deployment: Deployment) {
+    let assert_found = |key: &str, parts: &[&str]| {
+        run_command(&["trace", key], &deployment.config).unwrapped().assert_stdout(3, parts);
+    };
+    insert_long_history(&deployment).await;
+    deployment.run("DELETE FROM consumed_operation WHERE event_id = 'e-1'").await;
+    deployment.insert_payment("waiting", 9_001, 7, 10).await;
+    assert_found("order:1:paid", &["e-1: "]);
+    assert_found("order:9001:paid", &["waiting: not done"]);
+    assert_found("order:9002:paid", &["order:9002:paid: not found"]);
+
+    let program = Child::monitored("run", &deployment.config, &[]);
+    deployment.dead_letter_orders(9_003..=9_003).await;
+    deployment.insert_payment("failing", 9_004, 55, 10).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
+    deployment.insert_payment("conflict", 9_001, 7, 99).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT'", 0).await;
+
+    let client = Client::of(&program).await;
+    assert_eq!(client.get("/search?q=order:9003:paid").await.header("location"), "/event?id=dead-9003");
+    for (aggregate, outcomes) in [
+        (9_001, &["points-award: applied", "points-award: conflict", "/conflict/1"][..]),
+        (9_003, &["points-award: dead letter", "/delivery/1"]),
+        (9_004, &["points-award: waits for a retry"]),
+    ] {
+        assert_contains(&client.get(&format!("/search?q={aggregate}")).await.body, outcomes);
+    }
+    // The consumer's records suffice, as if another service had sent the events.
+    deployment.run("DELETE FROM outbox_event").await;
+    assert_found("order:9003:paid", &["dead-9003: ", "dead show delivery:1"]);
+    assert_found("order:9004:paid", &["failing: ", "stored for a retry"]);
+}
+
+async fn an_aggregate_is_found_in_all_history_of_an_adopted_table(deployment: Deployment) {
+    deployment
+        .run(&format!(
+            r#"CREATE TABLE polled (id INT PRIMARY KEY, kind VARCHAR(20), body TEXT, sale VARCHAR(20), sent_at TIMESTAMP NULL);
+            {} INSERT INTO polled SELECT n, 'OrderShipped', '{{}}', CONCAT('s', n), {{now}} FROM numbers WHERE n > 1;
+            INSERT INTO polled VALUES (1, 'OrderPaid', '{{"orderId":42,"userId":7,"amount":10}}', '42', {{now}});
+            INSERT INTO consumed_operation (consumer_name, business_key, event_id, user_id, amount)
+            VALUES ('points-award', 'order:42:paid', 'a-1', 7, 10)"#,
+            numbers_table(6_000)
+        ))
+        .await;
+    deployment.append_config(
+        "[[outbox]]\ntable = 'polled_retry'\nid_prefix = 'a-'\n[outbox.source]\ntable = 'polled'\npending.sent_at = 'NULL'\n\
+         sent.sent_at = 'NOW'\ncolumns = { event_id = 'id', event_type = 'kind', payload = 'body', aggregate_id = 'sale' }",
+    );
+    set_up(&deployment.config);
+    let program = Child::monitored("dashboard", &deployment.config, &[]);
+
+    let page = Client::of(&program).await.get("/search?q=42").await.body;
+
+    let (_, aggregate) = page.split_once("Events of this aggregate").unwrap_or_else(|| panic!("{page}"));
+    assert_contains(aggregate, &["/event?id=a-1\"", "points-award: applied"]);
+    assert!(!page.contains("missing") && !page.contains("Unknown"), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_dashboard_pages_its_conflicts_and_filters_its_audit_log() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let program = Child::monitored("run", &deployment.config, &[]);
+    for amount in 0..=51 {
+        deployment.insert_payment(&format!("e-{amount}"), 1, 7, amount).await;
+    }
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 51).await;
+    let client = Client::of(&program).await;
+
+    let next = quoted(&client.get("/conflicts").await.body, "rel=\"next\" href=").remove(0);
+    assert_eq!(client.get(&next).await.body.matches("href=\"/conflict/").count(), 1);
+
+    for (id, note) in [("1", "100% sure"), ("2", "T-2")] {
+        run_command(&["conflicts", "resolve", id, "--keep", "--note", note], &deployment.config)
+            .assert_success();
+    }
+    let page = client.get("/audit?text=%25").await.body;
+    assert!(page.contains("100% sure") && !page.contains("T-2"), "{page}");
 }

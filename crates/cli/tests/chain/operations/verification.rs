@@ -22,7 +22,9 @@ mod first_start;
 #[cfg(feature = "kafka")]
 mod healthy;
 mod losses;
+mod pages;
 mod push_records;
+mod receipts;
 mod reprocessed;
 mod retention;
 mod unparsable;
@@ -156,10 +158,10 @@ async fn a_purged_queue_is_reported_and_repaired_but_a_backlog_is_not(deployment
     purge_queue(&deployment).await;
 
     relay.until_metric("consign_unapplied_events", "kind=\"overdue\"", |events| events == 40).await;
-    Client::of(&relay).await.until("/", "40 overdue since").await;
+    Client::of(&relay).await.until("/", "40 overdue, sent after").await;
     relay.until_logged(WAIT_LIMIT, "has not applied events").await;
     run_command(&["status", "--details"], &deployment.config)
-        .assert_stdout(0, &["points-award: 40 overdue since"]);
+        .assert_stdout(0, &["points-award: 40 overdue, sent after"]);
     // The result outlives a killed process. The repair needs neither an empty queue nor the end of the grace period.
     drop(relay);
     let relay = Child::start("relay", &deployment.config, &[]);

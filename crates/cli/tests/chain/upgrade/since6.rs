@@ -26,7 +26,7 @@ pub async fn a_loss_stays_reported_and_can_be_repaired(upgrade: Upgrade) {
     let service = take_over(&upgrade).await;
     deployment.until(WAIT_LIMIT, &format!("SELECT COUNT(*) FROM {ENTRY} AND holder <> '{version}'"), 1).await;
 
-    run_command(&["status", "--details"], config).assert_stdout(0, &["points: 1 overdue since"]);
+    run_command(&["status", "--details"], config).assert_stdout(0, &["points: 1 overdue, sent after"]);
 
     let repair = ["reconcile", "--reported", "--repair", "--yes", "--allow", "other-readers"];
     run_command(&repair, config).assert_stdout(3, &["repairs: 1 done"]);

@@ -60,6 +60,9 @@ pub fn summary_of(code: &str) -> Option<(HelpPage, &'static str, &'static str)> 
             "Events are waiting, because no running worker takes their type.",
             "没有运行中的 worker 处理这种事件类型，事件在等待。",
         ),
+        "worker-not-running" => {
+            (Events, "Events are waiting, and no worker is running.", "有事件在等待，但没有 worker 在运行。")
+        }
         "destination-unavailable" => (
             Events,
             "The destination accepts no messages, and the relay keeps trying.",
@@ -335,12 +338,21 @@ pub fn summary_of(code: &str) -> Option<(HelpPage, &'static str, &'static str)> 
             "Events were sent, but the consumer has not applied them.",
             "事件已发送，但没有在消费者处生效。",
         ),
+        "events-gone" => (
+            Reconcile,
+            "Events have left the queue, and are not applied. They may be lost.",
+            "事件已离开队列，但没有生效，可能已丢失。",
+        ),
         "events-unverified" => (
             Reconcile,
             "Some events cannot be verified, so a loss would go unnoticed.",
             "部分事件未核验，即使丢失也不会被发现。",
         ),
-        "check-discrepancies" => (Reconcile, "Reconciliation has found discrepancies.", "对账发现了差异。"),
+        "check-discrepancies" => (
+            Reconcile,
+            "The last check has found discrepancies. Run it again after their repair.",
+            "上次对账发现了差异，修复后请重新对账。",
+        ),
         "check-failed" => (Reconcile, "The last run of this check has failed.", "最近一次对账未能完成。"),
 
         // Processes and databases.

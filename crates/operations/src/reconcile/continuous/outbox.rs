@@ -202,13 +202,16 @@ impl SentEvents for ConsumerView<'_> {
         let rows = &cached.page.events;
         let expected: Vec<_> = rows.iter().map(|(_, row)| self.expected(row)).collect();
         let events: Vec<&Event> = expected.iter().flatten().map(|(event, _)| *event).collect();
-        let records = Box::pin(self.records.look_up(self.reads.sender, &events)).await;
+        let records = Box::pin(self.records.look_up_with_receipts(self.reads.sender, &events)).await;
         let mut records = records.context("cannot read the consumer's records")?.into_iter();
 
         let now = self.clock.at(cached.read_at);
         // `records` has an item only for the expected events, so it advances only for those rows.
         let observations = rows.iter().zip(expected).map(|((position, row), expected)| {
-            let record = match expected.and_then(|(_, is_certain)| Some((records.next()?, is_certain))) {
+            let found = expected.and_then(|_| records.next());
+            let has_receipt = found.as_ref().is_some_and(|found| found.receipt_key.is_some());
+            let record = match found.zip(expected).map(|(found, (_, is_certain))| (found.record, is_certain))
+            {
                 None => Record::NotNeeded,
                 // The event may need no record, so its absence must not count as a loss.
                 Some((Record::Absent, false)) => Record::Unmatchable,
@@ -218,8 +221,9 @@ impl SentEvents for ConsumerView<'_> {
                 event_type: expected.map(|(event, _)| event.event_type.clone()).unwrap_or_default(),
                 created_at: row.age.map(|age| now.saturating_sub(age)),
                 has_priority: expected.is_some_and(|(event, _)| has_priority(event)),
-                declared: expected
-                    .map_or(Declared::Nothing, |(event, _)| self.records.declaration_of(&event.event_type)),
+                declared: expected.map_or(Declared::Nothing, |(event, _)| {
+                    self.records.declaration_of(&event.event_type, has_receipt)
+                }),
                 compaction_key: expected
                     .and_then(|(event, _)| self.recipient.compaction_key(self.reads.sender, event)),
                 record,

@@ -82,7 +82,7 @@ impl VerificationReport {
             [(Kind::Missing, self.missing, "missing"), (Kind::Overdue, self.overdue, "overdue")]
         {
             if let Some(since) = self.missing_since.filter(|_| lost > 0) {
-                let text = format!("{lost} {class} since {}: sent, but not applied", printed_time(since));
+                let text = format!("{lost} {class}, sent after {} and not applied", printed_time(since));
                 add(kind, text, Some(Self::repair_command()));
             }
         }
@@ -92,7 +92,7 @@ impl VerificationReport {
                 self.waiting,
                 printed_time(since)
             );
-            add(Kind::Late, text, None);
+            add(Kind::Late, text, self.is_queue_empty.then_some(full_check.as_str()));
         }
         if self.is_external && self.failed > 0 {
             let text = format!("{} in conflict: the same key was applied with other values", self.failed);
@@ -100,8 +100,8 @@ impl VerificationReport {
         }
         if self.has_unmarked_pushes && self.unmatched > 0 {
             let text = format!(
-                "accepted pushes without a marker: {}. They may be duplicates. Check that the handler commits to this \
-                 database, or set keeps_records = false if it writes no markers; `{accept}` ends this warning",
+                "accepted pushes without a marker: {}. They may be duplicates, if the handler's answers have no Consign-Key. \
+                 Check that it commits to this database, or set keeps_records = false if it writes no markers; `{accept}` ends this warning",
                 self.unmatched
             );
             add(Kind::UnmarkedPushes, text, Some(&format!("{full_check} --json")));
@@ -160,8 +160,7 @@ impl VerificationReport {
     /// A Kafka transaction ends with a marker, which has an offset. Many clients commit only the offsets of records, and
     /// so stay one behind. That offset may also be a record, so the verification must show that no event is outstanding.
     pub fn is_caught_up(&self, mut lags: impl Iterator<Item = (u64, bool)>) -> bool {
-        let is_verified =
-            matches!(self.cause, None | Some(UnverifiedCause::Idle | UnverifiedCause::NoneSelected(_)));
+        let is_verified = self.cause.is_none() || self.is_idle();
         self.is_external
             && is_verified
             && self.waiting + self.missing + self.overdue == 0

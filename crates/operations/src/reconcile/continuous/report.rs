@@ -80,6 +80,9 @@ pub struct VerificationReport {
     /// How long the consumer may take by its config. It is unlimited during a pause.
     #[serde(skip)]
     pub(super) expected_wait: Duration,
+    /// Whether the waiting events have left the queue.
+    #[serde(skip)]
+    pub(crate) is_queue_empty: bool,
     /// The kind of `reason`.
     #[serde(skip)]
     pub(super) cause: Option<UnverifiedCause>,
@@ -229,6 +232,11 @@ impl VerificationReport {
         parts.join(", ")
     }
 
+    /// Returns whether the verification works, and has had no event to check.
+    pub const fn is_idle(&self) -> bool {
+        matches!(self.cause, Some(UnverifiedCause::Idle | UnverifiedCause::NoneSelected(_)))
+    }
+
     /// Returns whether the word "verified" is true of every event in the period.
     fn is_clean(&self) -> bool {
         self.result == VerificationResult::Verified && self.failed + self.accepted == 0
@@ -342,6 +350,7 @@ impl Stored {
             checked_until: summary.verified_until.filter(|_| shows_progress),
             owner: Owner::default(),
             expected_wait: if self.is_paused { Duration::MAX } else { self.processing_time },
+            is_queue_empty: self.is_queue_empty,
             cause,
             has_unmarked_pushes: self.has_unmarked_pushes,
             needed_index: self.needed_index.clone(),
@@ -353,7 +362,7 @@ impl fmt::Display for VerificationReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::new();
         if let Some(since) = self.missing_since {
-            parts.push(format!("{} since {}", self.lost_counts().join(" and "), printed_time(since)));
+            parts.push(format!("{}, sent after {}", self.lost_counts().join(" and "), printed_time(since)));
             parts.push(format!("run `{}`", Self::repair_command()));
         }
         let period = self.verified_from.zip(self.verified_until);

@@ -50,6 +50,8 @@ pub struct Stored {
     pub has_seen_queue: bool,
     /// Whether events waited in the last round while an operator had paused the consumer.
     pub is_paused: bool,
+    /// Whether events waited in the last round although the queue had no message for the consumer.
+    pub is_queue_empty: bool,
     /// The consumer's `processing_seconds`.
     pub processing_time: Duration,
     /// The name of the consumer's queue, if it has vanished.

@@ -62,7 +62,7 @@ pub async fn find_resent(store: &Store, groups: &[LostGroup<'_>]) -> Result<Vec<
     let mut copies: HashMap<&str, i64> = subjects.iter().map(|(subject, _)| (subject.as_str(), 0)).collect();
     let mut next = (!subjects.is_empty()).then_some(i64::MAX);
     while let Some(before) = next {
-        let entries = store.home.audit(before, PAGE_ROWS).await?;
+        let entries = store.home.audit(before, None, PAGE_ROWS).await?;
         for entry in &entries {
             if let Some(count) = copies.get_mut(entry.subject.as_str()) {
                 *count += i64::from(entry.action == RESENT) - i64::from(entry.action == CANCELLED);

@@ -29,7 +29,7 @@ use crate::reach::{self, Reach};
 use crate::reconcile::Reconciler;
 use crate::reconcile::continuous::losses::Reported;
 use crate::reconcile::outcome::Basis;
-use crate::reconcile::records::{EVENTS_MAX, Recipient, Records};
+use crate::reconcile::records::{EVENTS_MAX, Found, Recipient, Records};
 
 /// The number of events in one printed `consign replay` command.
 const IDS_PER_COMMAND: usize = 50;
@@ -251,7 +251,7 @@ struct AppliedEvidence<'e> {
 impl AppliedEvidence<'_> {
     /// Returns why the user's service may have applied an event of which it has no record. Each reason needs its own
     /// permission, so that allowing a table does not also restore the rows that were deleted from it.
-    fn find_doubt(self, event: &WalkedEvent, basis: Basis, allowed: &[Risk]) -> Option<Hold> {
+    fn find_doubt(self, event: &WalkedEvent, found: &Found, basis: Basis, allowed: &[Risk]) -> Option<Hold> {
         let recipient = self.records.recipient();
         if !recipient.is_foreign() {
             return None;
@@ -263,7 +263,9 @@ impl AppliedEvidence<'_> {
             Basis::Scan | Basis::BeforeRecords => self.reported.may_have_found(event.rest),
         };
         let doubts = [
-            (was_verified, Risk::VerifiedBefore, Hold::VerifiedBefore),
+            // A push with a receipt is repaired like the message of a SQL consumer, because it is reported only if
+            // no clean-up explains its loss.
+            (was_verified && found.receipt_key.is_none(), Risk::VerifiedBefore, Hold::VerifiedBefore),
             (basis == Basis::BeforeRecords, Risk::BeforeRecords, Hold::BeforeRecords),
             (!recipient.has_markers(), Risk::AppliedTable, Hold::AppliedTable),
         ];
@@ -292,10 +294,10 @@ async fn review_group<'r>(
         let rows = outbox.revisit_rows(&ids).await?;
         let sequences = read_sequences(&outbox, &ids).await?;
         let events: Vec<&Event> = rows.iter().map(|row| &row.walked.event).collect();
-        let found = records.look_up(from, &events).await?;
+        let found = records.look_up_with_receipts(from, &events).await?;
         let moves = changes.handler_moves.find(&from.config, &from.outbox.name, &outbox, &events).await?;
 
-        for (row, record) in rows.iter().zip(found) {
+        for (row, found) in rows.iter().zip(found) {
             let event = &row.walked.event;
             let Some(lost) = batch.iter().find(|lost| lost.id == event.id.as_str()) else { continue };
             let review = &mut reviews[lost.index];
@@ -305,14 +307,14 @@ async fn review_group<'r>(
 
             // If only this consumer gets the event again, the changes of other consumers do not matter.
             let sole_reader = (!review.has_other_readers).then_some(to.name.as_str());
-            if record.is_found() {
+            if found.record.is_found() {
                 review.hold = Some(Hold::Recorded);
             } else if let Some(change) = changes
                 .find_crossed(&from.config, &from.outbox.name, event, sole_reader)
                 .or_else(|| moves.describe(event, sole_reader))
             {
                 review.hold = Some(Hold::ConsumerChange { change });
-            } else if let Some(doubt) = evidence.find_doubt(&row.walked, lost.basis, allowed) {
+            } else if let Some(doubt) = evidence.find_doubt(&row.walked, &found, lost.basis, allowed) {
                 review.hold.get_or_insert(doubt);
             } else if review.has_other_readers && !allowed.contains(&Risk::OtherReaders) {
                 review.hold.get_or_insert(Hold::OtherReaders { names: Vec::from_iter(readers).join(", ") });

@@ -78,7 +78,7 @@ impl Detail {
             Self::Full => full,
             Self::NoBody => without_body,
             Self::NoReference | Self::StatusOnly => {
-                Answer { reference: None, request_id: None, ..without_body }
+                Answer { reference: None, receipt: None, request_id: None, ..without_body }
             }
         };
         Ending { answer, ..ending.clone() }

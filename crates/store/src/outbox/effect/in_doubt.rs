@@ -167,6 +167,8 @@ impl InDoubtLog for InDoubtTable {
             IN_DOUBT_ATTEMPT_ENDED,
             [(Flag::CLEARED, cleared)],
         ));
-        self.update_record(update, outgoing, &outgoing.token).await.map(drop)
+        self.update_record(update.set("reference", &outgoing.reference), outgoing, &outgoing.token)
+            .await
+            .map(drop)
     }
 }

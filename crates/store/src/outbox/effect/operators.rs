@@ -18,7 +18,7 @@ use crate::driver::catalog;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::rendered::Sql;
-use crate::driver::session::{Query, Row, Session, query};
+use crate::driver::session::{Bind, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::flag::Flag;
 use crate::operators::audit;
@@ -28,7 +28,9 @@ use crate::operators::retention::{PurgeStep, SentPosition};
 use crate::outbox::Outbox;
 use crate::outbox::maintenance::retention::PurgePage;
 use crate::outbox::prepared::Prepared;
-use crate::sql::{EFFECT_COUNT, EVENTS_STANDING, IN_DOUBT_LIST, RESULT_LIST, RESULT_PAGE, RESULT_RESOLVE};
+use crate::sql::{
+    EFFECT_COUNT, EFFECT_SEARCH, EVENTS_STANDING, IN_DOUBT_LIST, RESULT_LIST, RESULT_PAGE, RESULT_RESOLVE,
+};
 use crate::table::mapping::{Identifier, OutboxMapping};
 use crate::table::numbers::{count, micros};
 
@@ -61,6 +63,14 @@ impl<D: Backend> Outbox<D> {
             known.records.results.clear();
         }
         Ok(known.records)
+    }
+
+    /// Returns the ids of up to `limit` events whose call has this idempotency key or reference, newest first.
+    pub async fn search_calls(&self, value: &str, limit: u32) -> Result<Vec<String>, StoreError> {
+        let select = query(&Sql::own(self.dialect(), EFFECT_SEARCH))
+            .set("outbox", self.mapping().table().as_str())
+            .set("value", Bind::lossy(value));
+        self.store().list(select.set("limit", limit), |row| row.get("event_id")).await
     }
 
     /// Fails if a table of HTTP calls exists and must be migrated.

@@ -152,8 +152,14 @@ pub(super) async fn record(
             resolved_doubts.push(id);
         }
 
-        // An earlier success remains the result.
-        if known.done(id).is_some() {
+        // An earlier success remains the result, unless the replay of a push has named another marker.
+        if let Some(earlier) = known.done(id) {
+            if ending.harmless
+                && ending.answer.marker_key().is_some_and(|key| Some(key) != earlier.answer.marker_key())
+            {
+                replaced_results.push(id);
+                new_results.push(ending);
+            }
             flag_if_duplicate(session, tables, CallTable::Results, ending, ending.answer.done_as()).await?;
             continue;
         }

@@ -5,6 +5,7 @@ SELECT @conflict_columns
 FROM "consign_conflict" @force_index("idx_id")
 WHERE "id" > 0
 -- ? id: AND "id" = :id
+-- ? before_id: AND "id" < :before_id
 -- ? consumer: AND "consumer_name" = :consumer
 -- ? key: AND "business_key" = :key
 -- ? unresolved: AND "resolved_at" IS NULL

@@ -9,5 +9,6 @@ SELECT "id" AS id,
     "detail" AS detail
 FROM "consign_audit"
 WHERE "id" < :before
+-- ? by_text: AND (@contains("actor", :text) OR @contains("action", :text) OR @contains("subject", :text) OR @contains("detail", :text))
 ORDER BY "id" DESC
 LIMIT :limit;

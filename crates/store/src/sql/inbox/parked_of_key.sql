@@ -1,0 +1,12 @@
+-- Purpose: returns a consumer's parked messages with the listed business keys.
+-- Locks: none.
+-- Index: a prefix of the unique key on consumer and digest. It reads all parked messages of the consumer.
+SELECT "business_key" AS business_key,
+    "message_id" AS message_id,
+    "detail" AS detail,
+    @integer("attempts") AS attempts,
+    @printed("due_at") AS due_at
+FROM "consign_parked_delivery"
+WHERE "consumer_name" = :consumer
+    AND "business_key" IN (:keys)
+LIMIT 100;
