@@ -159,6 +159,56 @@ def test_event_outside_a_transaction_is_refused(service: Service) -> None:
     assert events(service, order["id"]) == []
 
 
+def emit_many(service: Service, order: Order, many: list[dict[str, Any]], end: str = "commit") -> Any:
+    typed = [{"type": order["id"], "payload": PAYLOAD, **event} for event in many]
+    return service.ask("emit", sql=order["sql"][0], end=end, events=typed)
+
+
+def test_many_events_keep_their_order_across_statements(service: Service) -> None:
+    order = Order()
+    # More rows than one statement takes, and more bytes.
+    many: list[dict[str, Any]] = [{"aggregate_id": "a", "aggregate_version": n} for n in range(2_100)]
+    many[5] |= {"headers": {"tenant": "é"}}
+    many[1_500:1_500] = [{"payload": ["p" * 700_000]}] * 3
+
+    ids = emit_many(service, order, many)["id"]
+
+    rows = service.database.rows(
+        f"SELECT event_id, aggregate_version, headers IS NOT NULL FROM {service.prefix}outbox_event "
+        f"WHERE event_type = '{order['id']}' ORDER BY sequence"
+    )
+    assert list(rows) == [
+        (event_id, event.get("aggregate_version"), "headers" in event)
+        for event_id, event in zip(ids, many, strict=True)
+    ]
+    assert (emit_many(service, Order(), []), service.stored(order)[0]) == ({"id": []}, 1)
+
+
+@pytest.mark.only(language="python node go")
+def test_each_of_many_events_has_its_own_options(service: Service) -> None:
+    order = Order()
+
+    emit_many(service, order, [{}, {"delay_ms": 3_600_000}, {"routing_key": "eu"}, {"business_key": "k"}])
+
+    rows = service.database.rows(
+        f"SELECT available_at, created_at, route_key, business_key FROM {service.prefix}outbox_event "
+        f"WHERE event_type = '{order['id']}' ORDER BY sequence"
+    )
+    found = [(round((due - created) / timedelta(hours=1)), *keys) for due, created, *keys in rows]
+    assert found == [(0, None, None), (1, None, None), (0, "eu", None), (0, None, "k")]
+
+
+def test_many_events_have_the_checks_of_one(service: Service) -> None:
+    order = Order()
+
+    assert "129 characters" in emit_many(service, order, [{}, {"aggregate_id": "a" * 129}])["error"]
+    assert "rolled back on request" in emit_many(service, order, [{}, {}], "rollback")["error"]
+    error = emit_many(service, order, [{}, {}], "autocommit")["error"]
+
+    assert "transaction" in error or "tx is closed" in error
+    assert events(service, order["id"]) == []
+
+
 def test_handlers_event_commits_with_its_marker(service: Service) -> None:
     follow_up = uuid4().hex
     order = Order(emit=follow_up)

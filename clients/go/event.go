@@ -20,6 +20,10 @@ const (
 	maxPayloadBytes = 1 << 20
 	maxHeaderBytes  = 8192
 	maxDelayDays    = 365
+
+	// These keep a statement below each driver's limit on parameters, and below MySQL's max_allowed_packet.
+	maxStatementRows  = 1000
+	maxStatementBytes = 1 << 20
 )
 
 // Event is a row of the outbox. Only Type is required.
@@ -49,12 +53,72 @@ type Event struct {
 
 // Emit writes an event in the transaction tx, and returns the event's id.
 func (s *Store[Tx]) Emit(ctx context.Context, tx Tx, event Event) (string, error) {
-	if event.Type == "" {
-		return "", errors.New("consign: the event has no type")
+	ids, err := s.EmitMany(ctx, tx, []Event{event})
+	if err != nil {
+		return "", err
 	}
-	if event.ID == "" {
-		event.ID = newUUID()
+	return ids[0], nil
+}
+
+// EmitMany is [Store.Emit] for many events, which it writes in their order with few statements. It returns their
+// ids. If an event is invalid, it writes none.
+func (s *Store[Tx]) EmitMany(ctx context.Context, tx Tx, events []Event) ([]string, error) {
+	ids, rows := make([]string, len(events)), make([]row, len(events))
+	for i, event := range events {
+		if event.Type == "" {
+			return nil, errors.New("consign: the event has no type")
+		}
+		if event.ID == "" {
+			event.ID = newUUID()
+		}
+		ids[i], rows[i] = event.ID, s.newRow(event, s.headersOf(ctx, event))
+		if err := rows[i].err; err != nil {
+			return nil, fmt.Errorf("consign: cannot write the event: %w", err)
+		}
+		s.warnAboutPayload(ctx, event)
 	}
+
+	start, size := 0, 0
+	for i, row := range rows {
+		size += row.jsonBytes
+		if end := i + 1; end == len(rows) || end-start == maxStatementRows || size >= maxStatementBytes {
+			insert, values := insertOf(rows[start:end])
+			if err := s.driver.Exec(ctx, tx, s.render(insert), values...); err != nil {
+				return nil, fmt.Errorf("consign: cannot write the event: %w", err)
+			}
+			start, size = end, 0
+		}
+	}
+	return ids, nil
+}
+
+// insertOf returns the statement that inserts the rows, and its values.
+func insertOf(rows []row) (string, []any) {
+	var columns []string
+	for _, row := range rows {
+		for _, column := range row.columns {
+			if !slices.Contains(columns, column) {
+				columns = append(columns, column)
+			}
+		}
+	}
+
+	var values []any
+	tuples, expressions := make([]string, len(rows)), make([]string, len(columns))
+	for i, row := range rows {
+		for j, column := range columns {
+			expressions[j] = "DEFAULT"
+			if own := slices.Index(row.columns, column); own >= 0 {
+				expressions[j] = row.expressions[own]
+				values = append(values, row.values[own])
+			}
+		}
+		tuples[i] = "(" + strings.Join(expressions, ", ") + ")"
+	}
+	return "INSERT INTO @outbox_event (" + strings.Join(columns, ", ") + ") VALUES " + strings.Join(tuples, ", "), values
+}
+
+func (s *Store[Tx]) headersOf(ctx context.Context, event Event) map[string]string {
 	headers, inject := map[string]string{}, s.inject
 	for name, value := range event.Headers {
 		headers[name] = value
@@ -65,15 +129,10 @@ func (s *Store[Tx]) Emit(ctx context.Context, tx Tx, event Event) (string, error
 	if inject != nil {
 		inject(ctx, headers)
 	}
-	row := s.newRow(event, headers)
-	if row.err == nil {
-		insert := fmt.Sprintf("INSERT INTO @outbox_event (%s) VALUES (%s)",
-			strings.Join(row.columns, ", "), strings.Join(row.expressions, ", "))
-		row.err = s.driver.Exec(ctx, tx, s.render(insert), row.values...)
-	}
-	if row.err != nil {
-		return "", fmt.Errorf("consign: cannot write the event: %w", row.err)
-	}
+	return headers
+}
+
+func (s *Store[Tx]) warnAboutPayload(ctx context.Context, event Event) {
 	if isSerialized(event.Payload) && s.warnings.isFirst("payload", event.Type) {
 		slog.WarnContext(ctx, "the payload is already JSON and was encoded twice, as a JSON string: pass it as "+
 			"json.RawMessage to store it as it is", "type", event.Type, "payload", fmt.Sprintf("%T", event.Payload))
@@ -82,7 +141,6 @@ func (s *Store[Tx]) Emit(ctx context.Context, tx Tx, event Event) (string, error
 		slog.WarnContext(ctx, "the payload has no exported field and was stored as {}: start its field names with "+
 			"a capital letter", "type", event.Type, "payload", fmt.Sprintf("%T", event.Payload))
 	}
-	return event.ID, nil
 }
 
 // hidesAllFields reports whether the value is a struct with fields, all of which [json.Marshal] skips as unexported.
@@ -113,6 +171,7 @@ func isSerialized(payload any) bool {
 type row struct {
 	columns, expressions []string
 	values               []any
+	jsonBytes            int
 	err                  error
 }
 
@@ -167,6 +226,7 @@ func (r *row) json(field string, value any, limit int) string {
 		r.err = errors.Join(r.err, fmt.Errorf("%s is not valid JSON in UTF-8", field))
 	}
 	r.checkSize(field, len(text), "bytes", limit)
+	r.jsonBytes += len(text)
 	return string(text)
 }
 

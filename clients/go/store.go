@@ -102,8 +102,12 @@ func NewDriverStore[Tx any](driver Driver[Tx], dialect Dialect, opts ...Option) 
 
 // render replaces the @ before the table with the schema, and each ? with the dialect's placeholder.
 func (s *Store[Tx]) render(query string) string {
-	for n := 1; s.dialect == Postgres && strings.Contains(query, "?"); n++ {
-		query = strings.Replace(query, "?", "$"+strconv.Itoa(n), 1)
+	if s.dialect == Postgres {
+		parts := strings.Split(query, "?")
+		for n := 1; n < len(parts); n++ {
+			parts[n] = "$" + strconv.Itoa(n) + parts[n]
+		}
+		query = strings.Join(parts, "")
 	}
 	return strings.Replace(query, "@", s.prefix, 1)
 }

@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any
 
 from consign_outbox import Result
-from consign_outbox.sqlalchemy_asyncio import Inbox, emit
+from consign_outbox.sqlalchemy_asyncio import Inbox, emit, emit_many
 from consign_outbox.testing import assert_emitted, deliver_async
 from sqlalchemy import text
 from sqlalchemy.exc import DBAPIError
@@ -74,11 +74,12 @@ async def handler(session: AsyncSession, order: fixture.Order) -> None:
 
 
 @blocking
-async def produce(sql: str, end: str, event: dict[str, Any]) -> str:
+async def produce(sql: str, end: str, event: dict[str, Any]) -> object:
+    write: Any = emit_many if "events" in event else emit
     bind = engine.execution_options(isolation_level="AUTOCOMMIT") if end == "autocommit" else engine
     async with AsyncSession(bind) as session, session.begin():
         await session.execute(text(sql))
-        event_id = await emit(session, schema=SCHEMA, **event)
+        event_id = await write(session, schema=SCHEMA, **event)
         fixture.finish_producer(end)
     return event_id
 

@@ -5,7 +5,7 @@ from urllib.parse import unquote, urlsplit
 
 import pymysql
 from consign_outbox import Result
-from consign_outbox.django import Inbox, emit
+from consign_outbox.django import Inbox, emit, emit_many
 from consign_outbox.testing import assert_emitted, deliver
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
@@ -88,10 +88,11 @@ def handler(order: fixture.Order) -> None:
     fixture.finish_handler(order)
 
 
-def produce(sql: str, end: str, event: dict[str, Any]) -> str:
+def produce(sql: str, end: str, event: dict[str, Any]) -> object:
+    write: Any = emit_many if "events" in event else emit
     with nullcontext() if end == "autocommit" else transaction.atomic():
         execute(sql)
-        event_id = emit(schema=SCHEMA, **event)
+        event_id = write(schema=SCHEMA, **event)
         fixture.finish_producer(end)
     return event_id
 

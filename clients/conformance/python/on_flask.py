@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any
 
 from consign_outbox import Result
-from consign_outbox.sqlalchemy import Inbox, emit
+from consign_outbox.sqlalchemy import Inbox, emit, emit_many
 from consign_outbox.testing import assert_emitted, deliver
 from flask import Flask
 from flask_sqlalchemy import SQLAlchemy
@@ -78,12 +78,13 @@ def handler(_: object, order: fixture.Order) -> None:
     fixture.finish_handler(order)
 
 
-def produce(sql: str, end: str, event: dict[str, Any]) -> str:
+def produce(sql: str, end: str, event: dict[str, Any]) -> object:
+    write: Any = emit_many if "events" in event else emit
     with app.app_context():
         if end == "autocommit":
             db.session.connection(execution_options={"isolation_level": "AUTOCOMMIT"})
         db.session.execute(text(sql))
-        event_id = emit(db.session, schema=SCHEMA, **event)
+        event_id = write(db.session, schema=SCHEMA, **event)
         fixture.finish_producer(end)
         db.session.commit()
     return event_id

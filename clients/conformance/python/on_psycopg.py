@@ -3,7 +3,7 @@ from typing import Any
 
 import psycopg
 from consign_outbox import Result
-from consign_outbox.psycopg import Inbox, emit
+from consign_outbox.psycopg import Inbox, emit, emit_many
 from consign_outbox.testing import assert_emitted, deliver
 from psycopg.rows import dict_row
 from psycopg_pool import ConnectionPool
@@ -53,10 +53,11 @@ def handler(connection: psycopg.Connection[Any], order: fixture.Order) -> None:
     fixture.finish_handler(order)
 
 
-def produce(sql: str, end: str, event: dict[str, Any]) -> str:
+def produce(sql: str, end: str, event: dict[str, Any]) -> object:
+    write: Any = emit_many if "events" in event else emit
     with pool.connection() as connection, nullcontext() if end == "autocommit" else connection.transaction():
         connection.execute(sql)
-        event_id = emit(connection, schema=SCHEMA, **event)
+        event_id = write(connection, schema=SCHEMA, **event)
         fixture.finish_producer(end)
     return event_id
 

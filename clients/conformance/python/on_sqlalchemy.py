@@ -3,7 +3,7 @@ from functools import partial
 from typing import Any
 
 from consign_outbox import Result
-from consign_outbox.sqlalchemy import Inbox, emit
+from consign_outbox.sqlalchemy import Inbox, emit, emit_many
 from consign_outbox.testing import assert_emitted, deliver
 from sqlalchemy import create_engine, text
 from sqlalchemy.exc import DBAPIError
@@ -61,11 +61,12 @@ def handler(session: Session, order: fixture.Order) -> None:
     fixture.finish_handler(order)
 
 
-def produce(sql: str, end: str, event: dict[str, Any]) -> str:
+def produce(sql: str, end: str, event: dict[str, Any]) -> object:
+    write: Any = emit_many if "events" in event else emit
     bind = engine.execution_options(isolation_level="AUTOCOMMIT") if end == "autocommit" else engine
     with Session(bind) as session, session.begin():
         session.execute(text(sql))
-        event_id = emit(session, schema=SCHEMA, **event)
+        event_id = write(session, schema=SCHEMA, **event)
         fixture.finish_producer(end)
     return event_id
 

@@ -9,7 +9,7 @@ import sys
 from contextlib import nullcontext
 from typing import Any
 
-from consign_outbox import Json
+from consign_outbox import Event, Json
 from opentelemetry import trace
 
 import fixture
@@ -32,6 +32,13 @@ def in_seconds(request: dict[str, Any]) -> dict[str, Any]:
         name.removesuffix("_ms"): value / 1000 if name.endswith("_ms") else value
         for name, value in request.items()
     }
+
+
+def emit_arguments(event: dict[str, Any]) -> dict[str, Any]:
+    event |= {"event_type": event.pop("type"), "event_id": event.pop("id", None)}
+    if "payload_json" in event:
+        event["payload"] = Json(event.pop("payload_json"))
+    return in_seconds(event)
 
 
 def answer(request: dict[str, Any]) -> object:
@@ -69,11 +76,12 @@ def answer(request: dict[str, Any]) -> object:
         case "emit":
             flags = trace.TraceFlags(1)
             span = trace.NonRecordingSpan(trace.SpanContext(fixture.TRACE_ID, fixture.SPAN_ID, False, flags))
-            request |= {"event_type": request.pop("type"), "event_id": request.pop("id", None)}
-            if "payload_json" in request:
-                request["payload"] = Json(request.pop("payload_json"))
+            sql, end = request.pop("sql"), request.pop("end")
             with trace.use_span(span) if request.pop("traced", False) else nullcontext():
-                return {"id": library.produce(request.pop("sql"), request.pop("end"), in_seconds(request))}
+                if "events" not in request:
+                    return {"id": library.produce(sql, end, emit_arguments(request))}
+                events = (Event(**emit_arguments(event)) for event in request["events"])
+                return {"id": library.produce(sql, end, {"events": events})}
         case _:
             return library.run_steps(request["steps"])
 

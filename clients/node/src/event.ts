@@ -7,6 +7,9 @@ import { encode } from "./json.js";
 
 export const PAYLOAD_BYTES_MAX = 2 ** 20;
 const HEADERS_BYTES_MAX = 8192;
+// These keep a statement below each driver's limit on parameters, and below MySQL's `max_allowed_packet`.
+const STATEMENT_ROWS_MAX = 1000;
+const STATEMENT_CHARACTERS_MAX = 2 ** 20;
 const DELAY_MS_MAX = 365 * 24 * 60 * 60 * 1000;
 
 // The database's clock decides, as it does for the relay.
@@ -40,7 +43,13 @@ export interface OutboxEvent {
   businessKey?: string;
 }
 
-export function eventInsert(id: string, event: OutboxEvent, dialect: Dialect): [sql: string, Value[]] {
+/** An event's values by column. That of `available_at` is the delay in microseconds. */
+export type EventRow = { event_id: string; payload: string; headers: string | null } & Record<string, Value>;
+
+/** Checks and serializes the event. */
+export function eventRow(event: OutboxEvent): EventRow {
+  const id = event.id ?? newEventId();
+  text("id", id, 64);
   const hasParent = Object.keys(event.headers ?? {}).some((name) => name.toLowerCase() === "traceparent");
   const headers = { ...event.headers, ...(hasParent ? {} : traceContext()) };
   const optional = {
@@ -48,8 +57,8 @@ export function eventInsert(id: string, event: OutboxEvent, dialect: Dialect): [
     business_key: text("businessKey", event.businessKey, 128),
     available_at: microseconds(event.delayMs ?? null),
   };
-  const row = {
-    event_id: text("id", id, 64),
+  return {
+    event_id: String(id),
     event_type: text("type", event.type, 64),
     aggregate_type: text("aggregateType", event.aggregateType, 64),
     aggregate_id: text("aggregateId", event.aggregateId, 128),
@@ -59,10 +68,35 @@ export function eventInsert(id: string, event: OutboxEvent, dialect: Dialect): [
     // A table may lack the columns that its producers do not use.
     ...Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== null)),
   };
-  const columns = Object.keys(row);
-  const values = columns.map((column) => (column === "available_at" ? AFTER_MICROSECONDS[dialect] : "?"));
-  const sql = `INSERT INTO @outbox_event (${columns.join(", ")}) VALUES (${values.join(", ")})`;
-  return [sql, Object.values(row)];
+}
+
+/** Returns the statements that insert the rows in their order. */
+export function* eventInserts(rows: readonly EventRow[], dialect: Dialect): Generator<[sql: string, Value[]]> {
+  let batch: EventRow[] = [];
+  let characters = 0;
+  for (const row of rows) {
+    batch.push(row);
+    characters += row.payload.length + (row.headers?.length ?? 0);
+    if (batch.length < STATEMENT_ROWS_MAX && characters < STATEMENT_CHARACTERS_MAX) continue;
+    yield insert(batch, dialect);
+    batch = [];
+    characters = 0;
+  }
+  if (batch.length) yield insert(batch, dialect);
+}
+
+function insert(rows: readonly EventRow[], dialect: Dialect): [sql: string, Value[]] {
+  const columns = [...new Set(rows.flatMap(Object.keys))];
+  const values: Value[] = [];
+  const expression = (column: string, value: Value | undefined) => {
+    if (value === undefined) return "DEFAULT";
+    if (value === null) return "NULL";
+    values.push(value);
+    return column === "available_at" ? AFTER_MICROSECONDS[dialect] : "?";
+  };
+
+  const tuples = rows.map((row) => `(${columns.map((column) => expression(column, row[column])).join(", ")})`);
+  return [`INSERT INTO @outbox_event (${columns.join(", ")}) VALUES ${tuples.join(", ")}`, values];
 }
 
 /**
@@ -79,7 +113,7 @@ export function cancelUpdate(dialect: Dialect): string {
  * Returns a version 7 UUID (RFC 9562, section 5.7). Its time order keeps the writes to the outbox's primary
  * key on few pages.
  */
-export function newEventId(): string {
+function newEventId(): string {
   const time = Date.now().toString(16).padStart(12, "0");
   // After its version, a random UUID has the same layout.
   return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;

@@ -1,5 +1,5 @@
 import type { Driver, Isolation, Value } from "./driver.js";
-import { cancelUpdate, eventInsert, newEventId, type OutboxEvent } from "./event.js";
+import { cancelUpdate, eventInserts, eventRow, type EventRow, type OutboxEvent } from "./event.js";
 import { looksSerialized } from "./json.js";
 import { unsupportedDatabase } from "./libraries.js";
 import { type Begin, Scope, type Work } from "./scope.js";
@@ -85,16 +85,31 @@ export class Store<Tx> {
 
   /** Writes an event in the transaction `tx`, and returns the event's id. */
   async emit(tx: Tx, event: OutboxEvent): Promise<string> {
-    const id = event.id ?? newEventId();
-    const [sql, values] = eventInsert(id, event, this.driver.dialect);
-    await this.#requireTransaction(tx, "emit");
+    const row = this.#checkEvent(event);
+    await this.#insertEvents(tx, [row], "emit");
+    return row.event_id;
+  }
+
+  /** Like `emit` for many events, which it writes in their order with few statements. Returns their ids. */
+  async emitMany(tx: Tx, events: Iterable<OutboxEvent>): Promise<string[]> {
+    const rows = Array.from(events, (event) => this.#checkEvent(event));
+    await this.#insertEvents(tx, rows, "emitMany");
+    return rows.map((row) => row.event_id);
+  }
+
+  #checkEvent(event: OutboxEvent): EventRow {
+    const row = eventRow(event);
     if (looksSerialized(event.payload)) {
       this.warnings.once(
         `the payload of "${event.type}" is bytes or serialized JSON, and is encoded again: use rawJson()`,
       );
     }
-    await this.query(tx, sql, values);
-    return id;
+    return row;
+  }
+
+  async #insertEvents(tx: Tx, rows: readonly EventRow[], method: string): Promise<void> {
+    await this.#requireTransaction(tx, method);
+    for (const [sql, values] of eventInserts(rows, this.driver.dialect)) await this.query(tx, sql, values);
   }
 
   /**

@@ -62,6 +62,7 @@ type request struct {
 	PayloadJSON                      *string `json:"payload_json"`
 	Steps                            []step
 	Calls                            []call
+	Events                           []request
 }
 
 type call struct {
@@ -149,7 +150,7 @@ func (p *program[Tx]) answer(ctx context.Context, r request) any {
 		results, err := p.batch(ctx, r.Calls)
 		return map[string]any{"results": results, "committed": err == nil}
 	case "emit":
-		return map[string]string{"id": Must(p.produce(ctx, r))}
+		return map[string]any{"id": Must(p.produce(ctx, r))}
 	case "warnings":
 		return map[string][]string{"warnings": p.warnings.Take()}
 	}
@@ -297,10 +298,7 @@ func (p *program[Tx]) batch(ctx context.Context, calls []call) (results []string
 	return results, err
 }
 
-func (p *program[Tx]) produce(ctx context.Context, r request) (id string, err error) {
-	if r.Traced {
-		ctx = propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": traceparent})
-	}
+func (r request) event() consign.Event {
 	event := consign.Event{
 		ID: r.ID, Type: r.Type, Payload: r.Payload, Headers: r.Headers,
 		AggregateType: r.AggregateType, AggregateID: r.AggregateID, AggregateVersion: r.AggregateVersion,
@@ -309,16 +307,34 @@ func (p *program[Tx]) produce(ctx context.Context, r request) (id string, err er
 	if r.PayloadJSON != nil {
 		event.Payload = json.RawMessage(*r.PayloadJSON)
 	}
+	return event
+}
+
+func (p *program[Tx]) emit(ctx context.Context, tx Tx, r request) (any, error) {
+	if r.Events == nil {
+		return p.store.Emit(ctx, tx, r.event())
+	}
+	events := make([]consign.Event, len(r.Events))
+	for i, each := range r.Events {
+		events[i] = each.event()
+	}
+	return p.store.EmitMany(ctx, tx, events)
+}
+
+func (p *program[Tx]) produce(ctx context.Context, r request) (id any, err error) {
+	if r.Traced {
+		ctx = propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": traceparent})
+	}
 	if r.End == "autocommit" { // Emit takes only transactions, so the nearest mistake is a finished one
 		var finished Tx
 		_ = p.store.Transact(ctx, func(tx Tx) error { finished = tx; return nil })
-		return p.store.Emit(ctx, finished, event)
+		return p.emit(ctx, finished, r)
 	}
 	err = p.store.Transact(ctx, func(tx Tx) (err error) {
 		if err := p.Exec(ctx, tx, r.SQL); err != nil {
 			return err
 		}
-		if id, err = p.store.Emit(ctx, tx, event); err == nil && r.End == "rollback" {
+		if id, err = p.emit(ctx, tx, r); err == nil && r.End == "rollback" {
 			return errors.New("rolled back on request")
 		}
 		return err

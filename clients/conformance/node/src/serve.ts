@@ -12,6 +12,7 @@ import {
   Inbox,
   type Isolation,
   type Message,
+  type OutboxEvent,
   rawJson,
   RejectError,
   RetryLaterError,
@@ -85,8 +86,22 @@ type Command =
       delay_ms?: number;
       routing_key?: string;
       business_key?: string;
+      events?: Of<"emit">[];
     };
 type Of<Name> = Extract<Command, { command: Name }>;
+
+function eventOf(request: Of<"emit">): OutboxEvent {
+  return {
+    ...request,
+    payload: request.payload_json === undefined ? request.payload : rawJson(request.payload_json),
+    aggregateType: request.aggregate_type,
+    aggregateId: request.aggregate_id,
+    aggregateVersion: request.aggregate_version,
+    delayMs: request.delay_ms,
+    routingKey: request.routing_key,
+    businessKey: request.business_key,
+  };
+}
 
 function parse(payload: unknown): Order {
   if (!Array.isArray((payload as Order).sql ?? [])) throw new TypeError("sql is not a list");
@@ -152,16 +167,9 @@ export async function serve<Tx>(library: Library<Tx>, listen: Listen = listenWit
   function emit(request: Of<"emit">): Promise<unknown> {
     const produce = async (tx: Tx) => {
       await execute(tx, request.sql);
-      const id = await inbox.store.emit(tx, {
-        ...request,
-        payload: request.payload_json === undefined ? request.payload : rawJson(request.payload_json),
-        aggregateType: request.aggregate_type,
-        aggregateId: request.aggregate_id,
-        aggregateVersion: request.aggregate_version,
-        delayMs: request.delay_ms,
-        routingKey: request.routing_key,
-        businessKey: request.business_key,
-      });
+      const id = await (request.events
+        ? inbox.store.emitMany(tx, request.events.map(eventOf))
+        : inbox.store.emit(tx, eventOf(request)));
       if (request.end === "rollback") throw new Error("rolled back on request");
       return { id };
     };

@@ -5,7 +5,7 @@ Import `emit`, `cancel` and `Inbox` from the module for your framework: `consign
 see `consign_outbox.driver`. `consign_outbox.testing` has the test helpers.
 """
 
-from ._event import Json
+from ._event import Event, Json
 from ._job import Job
 from ._message import Message, current_message
 from ._result import Conflict, Outcome, PartlyApplied, Reject, Result, RetryLater, RunFailed
@@ -13,6 +13,7 @@ from ._worker.options import WorkerError, WorkerOptions
 
 __all__ = [
     "Conflict",
+    "Event",
     "Job",
     "Json",
     "Message",

@@ -3,12 +3,12 @@
 import dataclasses
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, time
 from decimal import Decimal
 from enum import Enum
 from time import time_ns
-from typing import NoReturn, TypedDict
+from typing import NoReturn, TypedDict, Unpack
 from uuid import UUID, uuid4
 
 from ._driver import Driver, Transaction, is_postgres
@@ -24,6 +24,9 @@ else:
 
 PAYLOAD_BYTES_MAX = 2**20
 HEADERS_BYTES_MAX = 8192
+# These keep a statement below each driver's limit on parameters, and below MySQL's `max_allowed_packet`.
+_STATEMENT_ROWS_MAX = 1000
+_STATEMENT_CHARACTERS_MAX = 2**20
 # MySQL without strict mode would truncate a longer value.
 _CHARACTERS_MAX = {
     "event_id": 64,
@@ -52,7 +55,7 @@ def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"JSON has no {name}")
 
 
-class EventOptions(TypedDict, total=False):
+class EventFields(TypedDict, total=False):
     aggregate_id: str | int | UUID | None
     """The entity that the event is about. Ordered mode keeps the order of each aggregate's events."""
     aggregate_type: str
@@ -68,8 +71,23 @@ class EventOptions(TypedDict, total=False):
     """Message headers. The current OpenTelemetry span is added, unless you pass `traceparent`."""
     routing_key: str
     """Overrides the routing key of the event's route."""
+
+
+class EventOptions(EventFields, total=False):
     schema: str | None
     """The schema of consign's tables, if it is not the connection's default."""
+
+
+class Event:
+    """An event for `emit_many`. It takes the arguments of `emit`, and is checked and serialized at once."""
+
+    __slots__ = ("_row",)
+
+    def __init__(self, event_type: str, payload: object, **fields: Unpack[EventFields]) -> None:
+        self._row = _build_row(event_type, payload, fields)
+
+
+_Row = dict[str, object]
 
 
 def qualify(schema: str | None, table: str) -> str:
@@ -118,21 +136,54 @@ def insert_event(
     options: EventOptions,
 ) -> str:
     """Writes the event's row, and returns its id."""
+    fields = options.copy()
+    schema = fields.pop("schema", None)
+    return _insert_rows(driver, transaction, [_build_row(event_type, payload, fields)], schema)[0]
+
+
+def insert_events(
+    driver: Driver[Transaction], transaction: Transaction, events: Iterable[Event], schema: str | None
+) -> list[str]:
+    """Writes the rows of the events in their order, and returns their ids."""
+    return _insert_rows(driver, transaction, [event._row for event in events], schema)
+
+
+def _insert_rows(
+    driver: Driver[Transaction], transaction: Transaction, rows: Sequence[_Row], schema: str | None
+) -> list[str]:
     on_postgres = is_postgres(driver.dialect(transaction))
-    row = _build_row(event_type, payload, options)
-    columns = {"route_key" if name == "routing_key" else name: f"%({name})s" for name in row}
-    if (delay := options.get("delay")) is not None:
-        row["delay"] = round(seconds_until_due(delay) * 1_000_000)
-        interval = (
-            "CAST(%(delay)s AS BIGINT) * INTERVAL '1 microsecond'"
-            if on_postgres
-            else "INTERVAL %(delay)s MICROSECOND"
-        )
-        columns["available_at"] = f"{_now(on_postgres)} + {interval}"
-    table = outbox_table(driver, options.get("schema"))
-    sql = f"INSERT INTO {table} ({', '.join(columns)}) VALUES ({', '.join(columns.values())})"
-    driver.execute(transaction, sql, row)
-    return str(row["event_id"])
+    table = outbox_table(driver, schema)
+    for batch in _split(rows):
+        driver.execute(transaction, *_build_insert(table, batch, on_postgres))
+    return [str(row["event_id"]) for row in rows]
+
+
+def _split(rows: Sequence[_Row]) -> Iterator[Sequence[_Row]]:
+    start, characters = 0, 0
+    for end, row in enumerate(rows, 1):
+        characters += len(str(row["payload"])) + len(str(row.get("headers")))
+        if end == len(rows) or end - start == _STATEMENT_ROWS_MAX or characters >= _STATEMENT_CHARACTERS_MAX:
+            yield rows[start:end]
+            start, characters = end, 0
+
+
+def _build_insert(table: str, rows: Sequence[_Row], on_postgres: bool) -> tuple[str, dict[str, object]]:
+    # A table may lack the columns that its producers do not use.
+    columns = list(dict.fromkeys(column for row in rows for column in row))
+    delay = "CAST({} AS BIGINT) * INTERVAL '1 microsecond'" if on_postgres else "INTERVAL {} MICROSECOND"
+
+    values: dict[str, object] = {}
+    tuples = []
+    for row in rows:
+        expressions = dict.fromkeys(columns, "DEFAULT")
+        for column, value in row.items():
+            name = f"v{len(values)}"
+            values[name] = value
+            expressions[column] = f"%({name})s"
+        if "available_at" in row:
+            expressions["available_at"] = f"{_now(on_postgres)} + {delay.format(expressions['available_at'])}"
+        tuples.append(f"({', '.join(expressions.values())})")
+    return f"INSERT INTO {table} ({', '.join(columns)}) VALUES {', '.join(tuples)}", values
 
 
 def cancel_event(
@@ -158,20 +209,23 @@ def _new_event_id() -> UUID:
     return UUID(f"{time_ns() // 1_000_000:012x}7{uuid4().hex[13:]}")
 
 
-def _build_row(event_type: str, payload: object, options: EventOptions) -> dict[str, object]:
-    if unknown := options.keys() - EventOptions.__optional_keys__:
+def _build_row(event_type: str, payload: object, options: EventFields) -> _Row:
+    """Returns the values by column. That of `available_at` is the delay in microseconds."""
+    if unknown := options.keys() - EventFields.__optional_keys__:
         raise TypeError(f"emit() got an unexpected keyword argument {min(unknown)!r}")
     given = {"event_id": _new_event_id(), "event_type": event_type} | {
         k: v for k, v in options.items() if v is not None
     }
-    row: dict[str, object] = {}
+    row: _Row = {}
     for name, limit in _CHARACTERS_MAX.items():
         if name in given:
-            row[name] = text = str(given[name])
+            row["route_key" if name == "routing_key" else name] = text = str(given[name])
             if not 0 < len(text) <= limit:
                 raise ValueError(f"{name} has {len(text)} characters, but must have 1 to {limit}")
     if "aggregate_version" in given:
         row["aggregate_version"] = given["aggregate_version"]
+    if (delay := options.get("delay")) is not None:
+        row["available_at"] = round(seconds_until_due(delay) * 1_000_000)
     headers = dict(options.get("headers") or {})
     if _TRACE_CONTEXT and "traceparent" not in map(str.lower, headers):
         _TRACE_CONTEXT.inject(headers)

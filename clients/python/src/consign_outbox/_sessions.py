@@ -19,6 +19,7 @@ from ._scoped import refusing_other_sessions
 from ._worker.url import Parameters, is_libpq, libpq_url, mysql_url, postgres_url, refuse
 
 _UNCOMMITTED_NAMES_MAX = 10
+_CACHED_VALUES_MAX = 20
 # Makes a session whose `get_bind` sends reads to a replica choose the primary. It is never executed.
 _A_WRITE = update(table("outbox_event"))
 _uncommitted: weakref.WeakKeyDictionary[Session | Connection, list[str]] = weakref.WeakKeyDictionary()
@@ -203,7 +204,10 @@ def _connection(db: Session | Connection) -> Connection:
 def _execute(db: Session | Connection, sql: str, values: Values) -> CursorResult[Any]:
     connection = _connection(db)
     _require_transaction(connection)
-    return connection.execute(_parse(sql), values)
+    if len(values) <= _CACHED_VALUES_MAX:
+        return connection.execute(_parse(sql), values)
+    # The statements of `emit_many` are large and rarely repeat, so they would only fill the caches.
+    return connection.execute(_parse.__wrapped__(sql), values, execution_options={"compiled_cache": None})
 
 
 @functools.lru_cache

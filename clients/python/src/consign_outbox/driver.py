@@ -1,15 +1,15 @@
 """Events and handlers on any synchronous database library, through a `Driver` that you implement."""
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Unpack
 
 from ._driver import Driver, Guard, Rows, Transaction, Values
-from ._event import EventOptions, cancel_event, insert_event
+from ._event import Event, EventOptions, cancel_event, insert_event, insert_events
 from ._http import AsgiApp, WsgiApp
 from ._inbox import SyncInbox
 
-__all__ = ["Driver", "Guard", "Inbox", "Rows", "Values", "cancel", "emit"]
+__all__ = ["Driver", "Guard", "Inbox", "Rows", "Values", "cancel", "emit", "emit_many"]
 
 
 def emit(
@@ -21,6 +21,17 @@ def emit(
 ) -> str:
     """Writes an event with a JSON payload in the transaction, and returns the event's id."""
     return insert_event(driver, transaction, event_type, payload, options)
+
+
+def emit_many(
+    driver: Driver[Transaction],
+    transaction: Transaction,
+    events: Iterable[Event],
+    *,
+    schema: str | None = None,
+) -> list[str]:
+    """Like `emit` for many events, which it writes in their order with few statements. Returns their ids."""
+    return insert_events(driver, transaction, events, schema)
 
 
 def cancel(

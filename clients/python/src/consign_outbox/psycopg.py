@@ -1,6 +1,6 @@
 """Events and handlers on psycopg 3's synchronous connections."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Unpack, cast
 
@@ -12,11 +12,11 @@ from psycopg.sql import Composable
 from . import driver
 from ._driver import Driver, Guard, Rows, Values
 from ._errors import unsupported
-from ._event import EventOptions, cancel_event, insert_event
+from ._event import Event, EventOptions, cancel_event, insert_event, insert_events
 from ._inbox import InboxOptions
 from ._worker.url import libpq_url
 
-__all__ = ["Inbox", "cancel", "emit"]
+__all__ = ["Inbox", "cancel", "emit", "emit_many"]
 
 Connect = Callable[[], AbstractContextManager[Connection[Any]]]
 
@@ -27,6 +27,14 @@ def emit(
     """Writes an event with a JSON payload in the connection's open transaction, and returns its id."""
     _require_transaction(connection)
     return insert_event(_STATEMENTS, connection, event_type, payload, options)
+
+
+def emit_many(
+    connection: Connection[Any], events: Iterable[Event], *, schema: str | None = None
+) -> list[str]:
+    """Like `emit` for many events, which it writes in their order with few statements. Returns their ids."""
+    _require_transaction(connection)
+    return insert_events(_STATEMENTS, connection, events, schema)
 
 
 def cancel(connection: Connection[Any], event_id: str, *, schema: str | None = None) -> bool:

@@ -1,6 +1,6 @@
 """Events and handlers on SQLAlchemy, including Flask-SQLAlchemy."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Unpack, cast
 
 from sqlalchemy import Connection, Engine
@@ -9,11 +9,11 @@ from sqlalchemy.orm import Session, scoped_session, sessionmaker
 from . import driver
 from ._driver import is_postgres
 from ._errors import unsupported
-from ._event import EventOptions, cancel_event, insert_event
+from ._event import Event, EventOptions, cancel_event, insert_event, insert_events
 from ._inbox import InboxOptions
 from ._sessions import SessionDriver, expect_commit, resolve
 
-__all__ = ["Inbox", "cancel", "emit"]
+__all__ = ["Inbox", "cancel", "emit", "emit_many"]
 
 # Runs statements in the caller's transaction, and never opens one.
 _STATEMENTS = SessionDriver(Session)
@@ -29,13 +29,30 @@ def emit(
 
     The caller commits. If `db` is closed without a commit or a rollback, the lost event is logged.
     """
+    db = _flush(db)
+    event_id = insert_event(_STATEMENTS, cast(Session, db), event_type, payload, options)
+    expect_commit(db, f"the event {event_id} ({event_type})")
+    return event_id
+
+
+def emit_many(
+    db: Session | scoped_session[Any] | Connection, events: Iterable[Event], *, schema: str | None = None
+) -> list[str]:
+    """Like `emit` for many events, which it writes in their order with few statements. Returns their ids."""
+    events = list(events)  # a generator may change the session
+    db = _flush(db)
+    ids = insert_events(_STATEMENTS, cast(Session, db), events, schema)
+    if ids:
+        expect_commit(db, f"the event {ids[0]} and the others of its emit_many()")
+    return ids
+
+
+def _flush(db: Session | scoped_session[Any] | Connection) -> Session | Connection:
     db = resolve(db)
     # SQLAlchemy refuses a flush inside its flush events, such as `after_flush`.
     if isinstance(db, Session) and not getattr(db, "_flushing", False):
         db.flush()  # the row locks of the business change then order an aggregate's events
-    event_id = insert_event(_STATEMENTS, cast(Session, db), event_type, payload, options)
-    expect_commit(db, f"the event {event_id} ({event_type})")
-    return event_id
+    return db
 
 
 def cancel(

@@ -4,7 +4,7 @@ import asyncio
 import functools
 import sys
 import types
-from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from typing import Any, NoReturn, Unpack, cast
@@ -24,7 +24,7 @@ from . import sqlalchemy as sync
 from ._async_job import AsyncJob, await_coroutine
 from ._driver import is_postgres
 from ._errors import unsupported
-from ._event import EventOptions
+from ._event import Event, EventOptions
 from ._http import AsgiApp
 from ._inbox import BaseInbox, InboxOptions
 from ._message import Headers, Label, decode_message
@@ -36,7 +36,7 @@ from ._worker.server import report_interruption
 from ._worker.store import Store
 from ._worker.supervisor import Supervisor
 
-__all__ = ["AsyncJob", "Inbox", "cancel", "emit"]
+__all__ = ["AsyncJob", "Inbox", "cancel", "emit", "emit_many"]
 
 
 async def emit(
@@ -51,6 +51,17 @@ async def emit(
     """
     target = db if isinstance(db, AsyncConnection) else _resolve(db)
     return await target.run_sync(sync.emit, event_type, payload, **options)
+
+
+async def emit_many(
+    db: AsyncSession | async_scoped_session[Any] | AsyncConnection,
+    events: Iterable[Event],
+    *,
+    schema: str | None = None,
+) -> list[str]:
+    """Like `emit` for many events, which it writes in their order with few statements. Returns their ids."""
+    target = db if isinstance(db, AsyncConnection) else _resolve(db)
+    return await target.run_sync(sync.emit_many, events, schema=schema)
 
 
 async def cancel(

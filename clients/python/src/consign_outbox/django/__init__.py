@@ -6,7 +6,7 @@ management command `consign`.
 
 import functools
 import weakref
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
 from typing import Any, TypeVar, Unpack
 
@@ -17,14 +17,14 @@ from django.db.transaction import TransactionManagementError, atomic, non_atomic
 from django.http import HttpRequest, HttpResponse
 from django.views.decorators.csrf import csrf_exempt
 
-from .._event import EventOptions, cancel_event, insert_event
+from .._event import Event, EventOptions, cancel_event, insert_event, insert_events
 from .._http import Endpoint, read_body
 from .._inbox import InboxOptions, SyncInbox
 from .._log import Warnings
 from ._driver import DjangoDriver
 from ._tables import is_app_installed
 
-__all__ = ["Inbox", "atomic_save", "cancel", "emit"]
+__all__ = ["Inbox", "atomic_save", "cancel", "emit", "emit_many"]
 
 ModelClass = TypeVar("ModelClass", bound=type[Model])
 
@@ -48,17 +48,28 @@ def emit(
     `using` is the database of the business change. Default: that of the row that `atomic_save` is saving, or
     else "default", unless another database is in an `atomic` block.
     """
+    using = _database_in_transaction(using, f"emit({event_type!r})")
+    return insert_event(DjangoDriver(using), connections[using], event_type, payload, options)
+
+
+def emit_many(events: Iterable[Event], *, using: str | None = None, schema: str | None = None) -> list[str]:
+    """Like `emit` for many events, which it writes in their order with few statements. Returns their ids."""
+    using = _database_in_transaction(using, "emit_many()")
+    return insert_events(DjangoDriver(using), connections[using], events, schema)
+
+
+def _database_in_transaction(using: str | None, call: str) -> str:
     using = using or _saving_in.get() or _default_database("emit")
     connection = connections[using]
     if not connection.in_atomic_block:
         raise TransactionManagementError(_NEEDS_ATOMIC)
 
     if _is_in_test_case_block(connection):
-        problem = f"only the test's own transaction surrounds emit({event_type!r}), which fails in production"
+        problem = f"only the test's own transaction surrounds {call}, which fails in production"
         if is_app_installed():
             raise TransactionManagementError(f"{problem}: {_NEEDS_ATOMIC}")
         _warnings.warn(f"{problem}: {_NEEDS_ATOMIC}")
-    return insert_event(DjangoDriver(using), connection, event_type, payload, options)
+    return using
 
 
 def cancel(event_id: str, *, using: str | None = None, schema: str | None = None) -> bool:

@@ -8,6 +8,7 @@ import consign.outbox.Store;
 import jakarta.servlet.Servlet;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.List;
 
 /** What differs between plain JDBC and Spring. */
 interface Library {
@@ -24,6 +25,8 @@ interface Library {
     void execute(Connection connection, String sql) throws SQLException;
 
     String emit(Connection connection, Event event, EmitOptions options) throws SQLException;
+
+    List<String> emitMany(Connection connection, List<Event> events) throws SQLException;
 
     /** Returns another store on the same transactions. */
     Store createStore(Store.Options options);

@@ -9,6 +9,7 @@ import consign.outbox.Store;
 import jakarta.servlet.Servlet;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.List;
 import javax.sql.DataSource;
 
 record OnJdbc(DataSource dataSource, Store store) implements Library {
@@ -37,6 +38,11 @@ record OnJdbc(DataSource dataSource, Store store) implements Library {
     @Override
     public String emit(Connection connection, Event event, EmitOptions options) throws SQLException {
         return store.emit(connection, event, options);
+    }
+
+    @Override
+    public List<String> emitMany(Connection connection, List<Event> events) throws SQLException {
+        return store.emitMany(connection, events);
     }
 
     @Override

@@ -9,6 +9,7 @@ import consign.outbox.SpringStore;
 import consign.outbox.Store;
 import jakarta.servlet.Servlet;
 import java.sql.Connection;
+import java.util.List;
 import javax.sql.DataSource;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -71,6 +72,11 @@ class OnSpring implements Library {
     @Override
     public String emit(Connection ignored, Event event, EmitOptions options) {
         return store.emit(event, options);
+    }
+
+    @Override
+    public List<String> emitMany(Connection ignored, List<Event> events) {
+        return store.emitMany(events);
     }
 
     @Override

@@ -264,10 +264,12 @@ public final class Program {
         }
     }
 
-    private String produce(JsonNode request) throws Exception {
-        Library.Work<String> work = connection -> {
+    private Object produce(JsonNode request) throws Exception {
+        Library.Work<Object> work = connection -> {
             library.execute(connection, text(request, "sql"));
-            String id = library.emit(connection, event(request), emitOptions(request));
+            Object id = request.has("events")
+                ? library.emitMany(connection, request.get("events").valueStream().map(Program::event).toList())
+                : library.emit(connection, event(request), emitOptions(request));
             if (text(request, "end").equals("rollback")) {
                 throw new IllegalStateException("rolled back on request");
             }

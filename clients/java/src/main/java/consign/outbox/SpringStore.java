@@ -6,6 +6,7 @@ import static org.springframework.transaction.TransactionDefinition.PROPAGATION_
 import java.lang.reflect.UndeclaredThrowableException;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.List;
 import java.util.Objects;
 import java.util.function.Consumer;
 import javax.sql.DataSource;
@@ -85,8 +86,18 @@ public final class SpringStore extends Store {
 
     /** Writes an event with a delay, a routing key or a business key. */
     public String emit(Event event, EmitOptions options) {
+        return emitMany(List.of(event), options).get(0);
+    }
+
+    /** Writes many events in the current transaction, in their order, and returns their ids. */
+    public List<String> emitMany(List<Event> events) {
+        return emitMany(events, EmitOptions.DEFAULT);
+    }
+
+    /** Writes many events, which all get the options. */
+    public List<String> emitMany(List<Event> events, EmitOptions options) {
         try {
-            return emit(connection(), event, options);
+            return emitMany(connection(), events, options);
         } catch (SQLException error) {
             throw translate(error);
         }

@@ -10,6 +10,7 @@ import java.sql.SQLException;
 import java.sql.Types;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -23,6 +24,9 @@ import tools.jackson.databind.json.JsonMapper;
 public sealed class Store permits SpringStore {
     static final int PAYLOAD_BYTES_MAX = 1 << 20;
     private static final int HEADERS_BYTES_MAX = 8192;
+    // These keep a statement below each driver's limit on parameters, and below MySQL's max_allowed_packet.
+    private static final int STATEMENT_ROWS_MAX = 1000;
+    private static final int STATEMENT_CHARACTERS_MAX = 1 << 20;
     private static final Set<Integer> ISOLATION_LEVELS = Set.of(Connection.TRANSACTION_READ_COMMITTED,
         Connection.TRANSACTION_REPEATABLE_READ, Connection.TRANSACTION_SERIALIZABLE);
     private static final boolean HAS_TELEMETRY =
@@ -94,9 +98,51 @@ public sealed class Store permits SpringStore {
 
     /** Writes an event with a delay, a routing key or a business key. */
     public String emit(Connection connection, Event event, EmitOptions options) throws SQLException {
+        return emitMany(connection, List.of(event), options).get(0);
+    }
+
+    /** Writes many events in their order with few statements, and returns their ids. */
+    public List<String> emitMany(Connection connection, List<Event> events) throws SQLException {
+        return emitMany(connection, events, EmitOptions.DEFAULT);
+    }
+
+    /** Writes many events, which all get the options. If an event is invalid, it writes none. */
+    public List<String> emitMany(Connection connection, List<Event> events, EmitOptions options) throws SQLException {
         if (connection.getAutoCommit()) {
             throw new IllegalStateException("call emit() with the open transaction of the business change");
+        } else if (events.isEmpty()) {
+            return List.of();
         }
+
+        // A table may lack the optional columns, so the statement names them only if they have a value.
+        String columns = "event_id, event_type, aggregate_type, aggregate_id, aggregate_version, payload, headers";
+        String parameters = "?, ?, ?, ?, ?, ?, ?";
+        var optionValues = new ArrayList<Object>();
+        if (options.routingKey != null) {
+            columns += ", route_key";
+            parameters += ", ?";
+            optionValues.add(options.routingKey);
+        }
+        if (options.businessKey != null) {
+            columns += ", business_key";
+            parameters += ", ?";
+            optionValues.add(options.businessKey);
+        }
+        if (options.delay != null) {
+            columns += ", available_at";
+            parameters += Dialect.of(connection) == Dialect.POSTGRES
+                ? ", statement_timestamp() + ? * interval '1 microsecond'"
+                : ", CURRENT_TIMESTAMP(6) + INTERVAL ? MICROSECOND";
+            optionValues.add(TimeUnit.MICROSECONDS.convert(options.delay));
+        }
+
+        var rows = events.stream().map(event -> values(event, optionValues)).toList();
+        checkWillCommit(connection, "event " + events.get(0).id() + " of the type " + events.get(0).type());
+        insertEvents(connection, columns, parameters, rows);
+        return events.stream().map(Event::id).toList();
+    }
+
+    private List<Object> values(Event event, List<Object> optionValues) {
         var headers = new HashMap<>(event.headers());
         if (HAS_TELEMETRY && headers.keySet().stream().noneMatch("traceparent"::equalsIgnoreCase)) {
             Telemetry.inject(headers);
@@ -109,27 +155,26 @@ public sealed class Store permits SpringStore {
             event.id(), event.type(), event.aggregateType(), event.aggregateId(), event.aggregateVersion(),
             json("the payload", write(event.payload()), PAYLOAD_BYTES_MAX),
             headers.isEmpty() ? null : json("the JSON of the headers", Json.canonical(headers), HEADERS_BYTES_MAX)));
-        // A table may lack the optional columns, so the statement names them only if they have a value.
-        String columns = "event_id, event_type, aggregate_type, aggregate_id, aggregate_version, payload, headers";
-        if (options.routingKey != null) {
-            columns += ", route_key";
-            values.add(options.routingKey);
+        values.addAll(optionValues);
+        return values;
+    }
+
+    private void insertEvents(Connection connection, String columns, String parameters, List<List<Object>> rows)
+            throws SQLException {
+        int start = 0;
+        int characters = 0;
+        for (int end = 1; end <= rows.size(); end++) {
+            for (Object value : rows.get(end - 1)) {
+                characters += value instanceof JsonText json ? json.text().length() : 0;
+            }
+            if (end == rows.size() || end - start == STATEMENT_ROWS_MAX || characters >= STATEMENT_CHARACTERS_MAX) {
+                String tuples = String.join(", ", Collections.nCopies(end - start, "(" + parameters + ")"));
+                Object[] values = rows.subList(start, end).stream().flatMap(List::stream).toArray();
+                update(connection, "INSERT INTO @outbox_event (" + columns + ") VALUES " + tuples, values);
+                start = end;
+                characters = 0;
+            }
         }
-        if (options.businessKey != null) {
-            columns += ", business_key";
-            values.add(options.businessKey);
-        }
-        String parameters = "?" + ", ?".repeat(values.size() - 1);
-        if (options.delay != null) {
-            columns += ", available_at";
-            parameters += Dialect.of(connection) == Dialect.POSTGRES
-                ? ", statement_timestamp() + ? * interval '1 microsecond'"
-                : ", CURRENT_TIMESTAMP(6) + INTERVAL ? MICROSECOND";
-            values.add(TimeUnit.MICROSECONDS.convert(options.delay));
-        }
-        checkWillCommit(connection, "event " + event.id() + " of the type " + event.type());
-        update(connection, "INSERT INTO @outbox_event (" + columns + ") VALUES (" + parameters + ")", values.toArray());
-        return event.id();
     }
 
     /** Throws if the connection's transaction is known to have ended. JDBC alone cannot know that. */
