@@ -294,6 +294,11 @@ impl<R: Receipt> Committed<R> {
         self.receipt.stays_with_broker()
     }
 
+    /// Only the receipt of a parked delivery counts its failed attempts.
+    pub(crate) fn is_parked(&self) -> bool {
+        self.receipt.refusals().is_some()
+    }
+
     /// Converts the result into a failure, for a conflict that is dead-lettered or stops the consumer.
     pub fn refuse(self, reason: impl Into<String>) -> Failed<R> {
         let Self { message, receipt, .. } = self;

@@ -9,6 +9,8 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use super::attempts::{self, Attempts};
 use super::attribution::{Attribution, BatchRound, CircuitReport};
 use super::blocking::may_have_copy;
@@ -260,7 +262,20 @@ where
         let later = std::mem::take(&mut unfinished);
 
         let mut round = self.attribution().begin_round();
+        let mut unacknowledged = Vec::new();
         for Concluded { result, operation, handler } in self.run(units, look_first).await {
+            let result = match result {
+                // A broker can then record a whole batch with one write. A parked delivery needs a connection instead.
+                Ok(committed) if committed.processed != Processed::Conflict && !committed.is_parked() => {
+                    let committed = self.record_committed(committed, &operation, &mut round, report).await;
+                    unacknowledged.push((committed, operation));
+                    continue;
+                }
+                result => result,
+            };
+            // The earlier deliveries are settled first, because a broker that keeps an order expects that.
+            self.acknowledge_all(std::mem::take(&mut unacknowledged), report).await;
+
             let held = result.as_ref().err().and_then(|failed| held_aggregate(failed, &operation));
             let result = match result {
                 // Only an aggregate's first failure counts, because the later deliveries did not have their turn.
@@ -298,6 +313,7 @@ where
             };
             unfinished.in_memory.extend(kept.map(|failed| (failed, operation, handler)));
         }
+        self.acknowledge_all(unacknowledged, report).await;
         unfinished.append(later);
         unfinished
     }
@@ -423,14 +439,14 @@ where
         concluded
     }
 
-    /// Acknowledges a delivery or applies the conflict policy. Returns it if it must stay in memory.
-    async fn finish_committed<R: Receipt>(
+    /// Counts and reports a committed delivery, and ends whatever has waited for it.
+    async fn record_committed<R: Receipt>(
         &self,
         committed: Committed<R>,
         operation: &Operation,
         round: &mut BatchRound,
         report: &mut Report,
-    ) -> Option<Failed<R>> {
+    ) -> Committed<R> {
         let key = &operation.key;
         let processed = committed.processed;
         self.forget_attempts(&committed.message, key);
@@ -458,8 +474,21 @@ where
             // The aggregate's next version may be parked.
             self.surroundings.wake_parked();
         }
+        committed
+    }
 
-        if processed == Processed::Conflict {
+    /// Acknowledges a delivery or applies the conflict policy. Returns it if it must stay in memory.
+    async fn finish_committed<R: Receipt>(
+        &self,
+        committed: Committed<R>,
+        operation: &Operation,
+        round: &mut BatchRound,
+        report: &mut Report,
+    ) -> Option<Failed<R>> {
+        let committed = self.record_committed(committed, operation, round, report).await;
+
+        let key = &operation.key;
+        if committed.processed == Processed::Conflict {
             match self.settings.on_conflict {
                 ConflictPolicy::RecordAndAck => {}
                 ConflictPolicy::DeadLetter => {
@@ -477,11 +506,26 @@ where
             }
         }
 
-        match committed.ack().await {
-            Ok(_) => self.report_news(&News::Acknowledged { operation }),
-            Err(_) => report.totals.receipts_lost += 1,
-        }
+        report.totals.receipts_lost += u64::from(!self.acknowledge(committed, operation).await);
         None
+    }
+
+    async fn acknowledge_all<R: Receipt>(&self, all: Vec<(Committed<R>, Operation)>, report: &mut Report) {
+        let acks = all
+            .into_iter()
+            .map(|(committed, operation)| async move { self.acknowledge(committed, &operation).await });
+        for is_acknowledged in join_all(acks).await {
+            report.totals.receipts_lost += u64::from(!is_acknowledged);
+        }
+    }
+
+    /// Returns false if the receipt was lost.
+    async fn acknowledge<R: Receipt>(&self, committed: Committed<R>, operation: &Operation) -> bool {
+        let is_acknowledged = committed.ack().await.is_ok();
+        if is_acknowledged {
+            self.report_news(&News::Acknowledged { operation });
+        }
+        is_acknowledged
     }
 
     /// Returns the number of earlier failed attempts, from the receipt or else from memory.

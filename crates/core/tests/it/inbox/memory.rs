@@ -205,7 +205,7 @@ impl Memory {
     }
 
     pub fn receipt(&self) -> Handle {
-        Handle { memory: self.clone(), refusals: None, stays: false, stale: false }
+        Handle { memory: self.clone(), refusals: None, stays: false, stale: false, acks_per_write: 1 }
     }
 }
 
@@ -390,6 +390,8 @@ pub struct Handle {
     pub stays: bool,
     /// The value of `Receipt::is_stale`.
     pub stale: bool,
+    /// An acknowledgement is answered only once the broker has received this many.
+    pub acks_per_write: usize,
 }
 
 impl Handle {
@@ -401,7 +403,11 @@ impl Handle {
 
 impl Receipt for Handle {
     async fn ack(self, _: AckPermit) -> Result<(), ReceiptLost> {
-        self.step(Step::Ack)
+        self.step(Step::Ack)?;
+        while self.memory.steps().iter().filter(|step| **step == Step::Ack).count() < self.acks_per_write {
+            take_turns().await;
+        }
+        Ok(())
     }
 
     async fn retry(self, delay: Duration) -> Result<(), ReceiptLost> {

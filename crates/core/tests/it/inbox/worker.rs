@@ -581,3 +581,22 @@ fn a_failed_return_or_dead_letter_move_counts_as_a_lost_receipt() {
     assert_eq!((retried.totals.retried, retried.totals.receipts_lost), (0, 1));
     assert_eq!((dead.totals.dead, dead.totals.receipts_lost), (0, 1));
 }
+
+#[test]
+fn the_acknowledgements_of_a_batch_do_not_wait_for_each_other() {
+    let consumer = Consumer::new(Memory::default());
+    let unit = |key| {
+        let mut delivery = delivery(&consumer.memory);
+        delivery.receipt.acks_per_write = 3;
+        Unit {
+            delivery: AnyReceipt::from_broker(delivery),
+            operation: operation(key, 1),
+            handler: Award(Ok(())),
+        }
+    };
+
+    let report = consumer.process_batch(["a", "b", "c"].map(unit).into(), false);
+
+    assert_eq!((report.totals.applied, report.totals.receipts_lost), (3, 0));
+    assert_eq!(consumer.log().iter().filter(|line| *line == "acknowledged").count(), 3);
+}
