@@ -1,6 +1,7 @@
 -- Purpose: reads the parked messages that were just leased. It does not sort, because the rows contain payloads.
 -- Locks: none.
--- Index: primary key, and the one on aggregates for earlier versions.
+-- Index: primary key, and the one on aggregates for earlier versions. Without the hint, MySQL scans all parked messages for
+--   each one if most have no aggregate.
 -- Guards: the token, so that only this lease's rows are read. A message is not "overdue" while an earlier version is parked for
 --   a retry, because that version is not missing.
 SELECT "id" AS id,
@@ -14,7 +15,7 @@ SELECT "id" AS id,
     "due_at" <= @now
         AND NOT EXISTS (
             SELECT 1
-            FROM "consign_parked_delivery" AS earlier
+            FROM "consign_parked_delivery" AS earlier @force_index("idx_gap")
             WHERE earlier."consumer_name" = parked."consumer_name"
                 AND earlier."aggregate" = parked."aggregate"
                 AND earlier."version" < parked."version"
