@@ -152,7 +152,7 @@ fn render_link(visit: &Visit<'_>, page: HelpPage, problem: &RuntimeProblem) -> M
         (HelpPage::Events, Subject::Destination(name)) => fields.push(("destination", name.as_str())),
         (HelpPage::Reconcile, Subject::Check(name)) => fields.push(("check", name.as_str())),
         (HelpPage::Reconcile, Subject::Consumer(name)) => {
-            fields.push(("check", name.trim_end_matches(":pushed")))
+            fields.push(("check", name.trim_end_matches(":pushed")));
         }
         _ => {}
     }

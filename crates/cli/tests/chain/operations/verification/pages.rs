@@ -105,3 +105,19 @@ async fn the_dashboard_calls_purged_messages_neither_consistent_nor_behind() {
     assert_contains(&problem.to_string(), &["the queue is empty", "--grace 0s"]);
     assert!(!lists_problem(&deployment.config, "queue-backlog"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_check_that_has_skipped_no_key_is_consistent() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.append_config("[reconcile]\ngrace_seconds = 1\n");
+    let run = Child::monitored("run", &deployment.config, &[]);
+    let client = Client::of(&run).await.on_a_page();
+    pay(&deployment, [1]).await;
+    deployment.until(WAIT_LIMIT, AWARDS, 1).await;
+    let is_old = "SELECT COUNT(*) FROM consumed_operation WHERE applied_at < datetime('now', '-2 seconds')";
+    deployment.until(WAIT_LIMIT, is_old, 1).await;
+
+    client.post("/reconcile", "action=run").await;
+
+    assert!(!client.until("/reconcile", "consistent").await.contains("not known yet"));
+}
