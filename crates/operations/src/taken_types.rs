@@ -51,6 +51,10 @@ impl TakenTypes {
         Ok(Self(facts.filter_map(|facts| serde_json::from_str(facts).ok()).collect()))
     }
 
+    pub(crate) fn has_no_process(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Returns whether workers of this destination are running, and none of them takes the type.
     pub(crate) fn lacks(&self, destination: &str, event_type: &str) -> bool {
         let mut selections = self.0.iter().filter_map(|process| process.get(destination)).peekable();

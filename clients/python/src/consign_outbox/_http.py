@@ -117,7 +117,8 @@ def _reply(result: Result) -> Reply:
         return Reply(HTTPStatus.NO_CONTENT, b"", None, result.answer or Answer(result.outcome), result.key)
     text = result.reason.encode(errors="replace")
     if result.action == "reject":
-        return Reply(HTTPStatus.UNPROCESSABLE_ENTITY, text, None, result.answer or Answer.REJECTED, result.key)
+        answer = result.answer or Answer.REJECTED
+        return Reply(HTTPStatus.UNPROCESSABLE_ENTITY, text, None, answer, result.key)
 
     # After an ordinary failure, consign chooses the wait.
     has_wait = result.answer in (Answer.RETRY, Answer.LATER, Answer.BUSY)

@@ -11,6 +11,7 @@ use consign_store::outbox::queries::relays::{RelayActivity, relay_activity};
 
 use super::entry::{Entry, unknown_record};
 use super::{RelayedTable, sole_inbox};
+use crate::taken_types::TakenTypes;
 
 /// Who uses an outbox that a worker wants.
 #[derive(Debug)]
@@ -62,7 +63,10 @@ pub(crate) async fn lacks_worker(config: &Config, store: &Store) -> anyhow::Resu
     let stored = VersionedEntry::read(&store.home, EntrySubject::Destinations).await?;
     let is_own = |record: RelayedTable| record.has_worker() && record.inbox.as_deref() == Some(inbox);
     let is_reserved = Entry::parse(stored.text.as_deref()).is_ok_and(|entry| entry.tables().any(is_own));
-    Ok(is_reserved && relay_activity(&store.outbox(outbox)?).await? != RelayActivity::Running)
+    // Only workers announce their types, and on MySQL an idle relay shows no other activity.
+    Ok(is_reserved
+        && TakenTypes::read(&store.home).await?.has_no_process()
+        && relay_activity(&store.outbox(outbox)?).await? != RelayActivity::Running)
 }
 
 /// Looks at the records in other schemas, and then for a running relay. A relay that has stopped and left no record

@@ -4,7 +4,7 @@ use consign_conformance::proxy::Cut;
 
 use super::{EVERY_SECOND, after_rounds, pay, purge_queue, until, until_idle, use_external_consumer};
 use crate::harness::command::{lists_problem, set_up, until_listed};
-use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
 const AWARDS: &str = "SELECT COUNT(*) FROM consumed_operation WHERE consumer_name LIKE '%award'";
@@ -12,7 +12,9 @@ const AWARDS: &str = "SELECT COUNT(*) FROM consumed_operation WHERE consumer_nam
 async fn an_outage_is_one_notice_and_a_loss_leads_to_its_event(deployment: Deployment) {
     set_up(&deployment.config);
     let (proxy, url) = deployment.start_broker_proxy().await;
-    deployment.replace_in_config(&deployment.broker.url(), &url);
+    // RocketMQ's client would otherwise connect to the addresses that the server names.
+    let options = if matches!(deployment.broker, Broker::RocketMq) { "?access_points_only=true" } else { "" };
+    deployment.replace_in_config(&deployment.broker.url(), &format!("{url}{options}"));
     deployment.append_config(EVERY_SECOND);
     let run = Child::monitored("run", &deployment.config, &[]);
     let client = Client::of(&run).await;
@@ -98,7 +100,7 @@ async fn the_dashboard_calls_purged_messages_neither_consistent_nor_behind() {
     );
     deployment.until(WAIT_LIMIT, &is_empty, 1).await;
     drop(relay);
-    let later = "json_set(facts, '$.checked_at.secs', json_extract(facts, '$.checked_at.secs') + 3600)";
+    let later = "'state ' || json_set(substr(facts, 7), '$.checked_at.secs', unixepoch() + 3600)";
     deployment.run(&format!("UPDATE consign_process SET facts = {later} WHERE {STATE}")).await;
 
     let problem = until_listed(&deployment.config, "events-gone").await;
