@@ -45,10 +45,10 @@ class Service:
         self.secret = new_secret()
         self.url = database.url
 
-    def start(self) -> None:
+    def start(self, **variables: str) -> None:
         linked = self.url.set(host="127.0.0.1", port=self.link.port)
         command, url = self.variant.launch(self.variant, linked)
-        variables = {"NAME": self.name, "DATABASE_URL": url, "SCHEMA": self.schema, "SECRET": self.secret}
+        variables |= {"NAME": self.name, "DATABASE_URL": url, "SCHEMA": self.schema, "SECRET": self.secret}
         self.process = self.processes.start(command, self.variant.program.folder, variables, piped=True)
         self.ports: dict[str, int] = self._read()
         self.register(TYPE)

@@ -1,6 +1,7 @@
 """The HTTP adapters. Each test runs on every adapter of its variant."""
 
 import json
+from copy import copy
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from urllib.parse import unquote
@@ -56,10 +57,13 @@ def test_answer_encodes_its_key(service: Service) -> None:
 
 
 def test_answer_names_a_skipped_type(service: Service) -> None:
-    options = {"schema": service.schema, "secret": service.secret, "skip_unknown_types": True}
-    service.ask("create", name=service.name, **options)
+    # An endpoint keeps the inbox with which its program has started.
+    skipping = copy(service)
+    skipping.start(SKIP_UNKNOWN_TYPES="1")
+    signed = skipping.sign(b"{}", event_type="Unknown")
 
-    status, _, headers = service.request(service.variant.adapters[0], Order())
+    status, _, headers = skipping.request(service.variant.adapters[0], b"{}", signed)
+    skipping.processes.kill(skipping.process)
 
     assert (status, headers["Consign-Result"], headers["Consign-Key"]) == (204, "skipped", None)
 

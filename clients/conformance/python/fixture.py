@@ -14,6 +14,7 @@ from consign_outbox import Message, Reject, RetryLater, current_message
 
 NAME, SECRET, URL = os.environ["NAME"], os.environ["SECRET"], os.environ["DATABASE_URL"]
 SCHEMA = os.environ["SCHEMA"] or None
+SKIPS_UNKNOWN_TYPES = "SKIP_UNKNOWN_TYPES" in os.environ
 IS_MYSQL = URL.startswith("mysql")
 WITHOUT_TLS: dict[str, Any] = {"ssl_disabled": True} if IS_MYSQL else {"sslmode": "disable"}
 TRACE_ID, SPAN_ID = 0x0AF7651916CD43DD8448EB211C80319C, 0xB7AD6B7169203331

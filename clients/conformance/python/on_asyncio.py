@@ -16,7 +16,7 @@ from fixture import SCHEMA
 
 url = fixture.URL.replace("+pymysql", "+aiomysql").replace("+psycopg", "+asyncpg")
 engine = create_async_engine(url, connect_args={} if fixture.IS_MYSQL else {"ssl": False})
-inbox = Inbox(fixture.NAME, engine, schema=SCHEMA)
+inbox = Inbox(fixture.NAME, engine, schema=SCHEMA, skip_unknown_types=fixture.SKIPS_UNKNOWN_TYPES)
 port, loop = fixture.serve_asgi(inbox.asgi(fixture.SECRET))
 ports = {"asgi": port}
 

@@ -34,7 +34,7 @@ settings.configure(
     MIDDLEWARE=["django.middleware.csrf.CsrfViewMiddleware"],
 )
 
-inbox = Inbox(fixture.NAME, schema=SCHEMA)
+inbox = Inbox(fixture.NAME, schema=SCHEMA, skip_unknown_types=fixture.SKIPS_UNKNOWN_TYPES)
 urlpatterns = [path("view", inbox.as_view(fixture.SECRET))]
 ports = {"view": fixture.serve_wsgi(get_wsgi_application())}
 

@@ -18,7 +18,7 @@ from fixture import SCHEMA, SECRET
 app = Flask(__name__)
 app.config["SQLALCHEMY_DATABASE_URI"] = fixture.URL
 db = SQLAlchemy(app, engine_options={"connect_args": fixture.WITHOUT_TLS, "pool_pre_ping": True})
-inbox = Inbox(fixture.NAME, db.session, schema=SCHEMA)
+inbox = Inbox(fixture.NAME, db.session, schema=SCHEMA, skip_unknown_types=fixture.SKIPS_UNKNOWN_TYPES)
 endpoint = inbox.wsgi(SECRET)
 app.post("/wsgi")(lambda: endpoint)
 

@@ -13,7 +13,7 @@ from fixture import SCHEMA, SECRET
 
 settings = {"autocommit": True, "row_factory": dict_row, **fixture.WITHOUT_TLS}
 pool = ConnectionPool(fixture.URL.replace("+psycopg", ""), kwargs=settings, open=True, timeout=120)
-inbox = Inbox(fixture.NAME, pool.connection, schema=SCHEMA)
+inbox = Inbox(fixture.NAME, pool.connection, schema=SCHEMA, skip_unknown_types=fixture.SKIPS_UNKNOWN_TYPES)
 ports = {"wsgi": fixture.serve_wsgi(inbox.wsgi(SECRET))}
 
 

@@ -13,7 +13,7 @@ import fixture
 from fixture import SCHEMA, SECRET
 
 engine = create_engine(fixture.URL, connect_args=fixture.WITHOUT_TLS)
-inbox = Inbox(fixture.NAME, engine, schema=SCHEMA)
+inbox = Inbox(fixture.NAME, engine, schema=SCHEMA, skip_unknown_types=fixture.SKIPS_UNKNOWN_TYPES)
 ports = {"wsgi": fixture.serve_flask(inbox.wsgi(SECRET)), "asgi": fixture.serve_asgi(inbox.asgi(SECRET))[0]}
 
 

@@ -86,7 +86,10 @@ type program[Tx any] struct {
 // Serve answers the commands on standard input.
 func Serve[Tx any](library Library[Tx]) {
 	p := &program[Tx]{Library: library, warnings: RecordWarnings()}
-	p.create(settings{Name: os.Getenv("NAME"), Schema: os.Getenv("SCHEMA"), Secret: os.Getenv("SECRET")})
+	p.create(settings{
+		Name: os.Getenv("NAME"), Schema: os.Getenv("SCHEMA"), Secret: os.Getenv("SECRET"),
+		SkipUnknownTypes: os.Getenv("SKIP_UNKNOWN_TYPES") != "",
+	})
 	listener := Must(net.Listen("tcp", "127.0.0.1:0"))
 	go func(endpoint http.Handler) { log.Fatal(http.Serve(listener, endpoint)) }(p.endpoint)
 	var reply any = map[string]int{"handler": listener.Addr().(*net.TCPAddr).Port}

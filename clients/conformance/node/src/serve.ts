@@ -125,7 +125,9 @@ export async function serve<Tx>(library: Library<Tx>, listen: Listen = listenWit
       console.warn(message, error ?? "");
     },
   };
-  let inbox = new Inbox(NAME, library.store({ schema: SCHEMA || undefined, logger }));
+  let inbox = new Inbox(NAME, library.store({ schema: SCHEMA || undefined, logger }), {
+    skipUnknownTypes: "SKIP_UNKNOWN_TYPES" in process.env,
+  });
 
   function execute(tx: Tx, sql: string): Promise<unknown> {
     return (sql === EXISTING_ACCOUNT && library.createAccount?.(tx, 1)) || library.execute(tx, sql);

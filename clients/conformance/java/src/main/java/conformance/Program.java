@@ -71,7 +71,9 @@ public final class Program {
         Library library = arguments[0].equals("spring")
             ? OnSpring.create(dataSource, options)
             : new OnJdbc(dataSource, new Store(dataSource, options));
-        var program = new Program(dataSource, library, new Inbox(System.getenv("NAME"), library.store()));
+        var first = System.getenv("SKIP_UNKNOWN_TYPES") == null ? InboxOptions.DEFAULT
+            : InboxOptions.DEFAULT.skippingUnknownTypes();
+        var program = new Program(dataSource, library, new Inbox(System.getenv("NAME"), library.store(), first));
 
         var tomcat = new Tomcat();
         tomcat.setBaseDir("target/tomcat");
