@@ -69,7 +69,7 @@ async fn reprocess_a_failing_message(browser: &Browser, deployment: &Deployment)
 
     browser.click("[value=reprocess]").await;
 
-    browser.shows("matched 0 rows").await;
+    browser.shows("changed 0 rows").await;
     deployment.run("INSERT INTO points_account VALUES (55, 0)").await;
     browser.until("document.querySelector('.notice .good')?.innerText.includes('reprocessed')").await;
     assert_eq!(deployment.points(55).await, 10);
@@ -81,6 +81,6 @@ async fn requeue_a_failing_message(browser: &Browser, home: &str) {
 
     browser.click("[value=requeue]").await;
 
-    browser.shows("matched 0 rows").await;
+    browser.shows("changed 0 rows").await;
     assert_eq!(browser.until("[document.querySelector('main .good')]").await, json!([null]));
 }
