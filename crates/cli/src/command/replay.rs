@@ -107,6 +107,8 @@ struct ReplaySelection {
 #[derive(Debug, Default)]
 struct ReplayPlan {
     events: u64,
+    /// A position in the table that precedes all selected events.
+    start: Option<String>,
     oldest: Option<String>,
     newest: Option<String>,
     /// The event that was written first. Its marker is the first to be purged.
@@ -347,6 +349,9 @@ impl Replay {
                     self.changes.check_replay(config, &self.name, &self.outbox, &earlier).await?;
             }
 
+            if plan.events == 0 {
+                plan.start = after;
+            }
             for event in page.chosen {
                 plan.events += 1;
                 if plan.newest.as_ref().is_none_or(|newest| *newest < event.at) {
@@ -375,7 +380,7 @@ impl Replay {
     async fn execute(&mut self, plan: &ReplayPlan, audit: &Audit) -> anyhow::Result<ReplayProgress> {
         let mut done = ReplayProgress::default();
         let mut progress = Progress::start();
-        let mut after = self.after.clone();
+        let mut after = plan.start.clone();
 
         loop {
             let page = self.outbox.replay_page(&self.filter, after.as_deref(), PAGE).await?;

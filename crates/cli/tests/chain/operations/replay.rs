@@ -18,6 +18,7 @@ on_both! {
 }
 super::on_sqlite! {
     replay_requires_a_valid_selection
+    events_on_later_pages_of_the_scan_are_replayed
 }
 super::on_postgres! { a_confirmed_replay_republishes_events_under_their_ids }
 
@@ -67,6 +68,16 @@ async fn a_confirmed_replay_republishes_events_under_their_ids(deployment: Deplo
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 30).await;
     assert_eq!(deployment.number("SELECT COUNT(DISTINCT event_id) FROM outbox_event").await, 30);
     drain(everything).await;
+}
+
+async fn events_on_later_pages_of_the_scan_are_replayed(deployment: Deployment) {
+    // A page has 5,000 rows, so the selected events end the second page and begin the third.
+    sent(&deployment, 9_990, "OrderCreated", "{now}").await;
+    sent(&deployment, 20, "OrderPaid", "{now}").await;
+
+    let done = run_json(&["replay", "--type", "OrderPaid", "--rate", "1000"], &deployment.config, 0);
+
+    assert_eq!((&done["replayed"], deployment.number(FRESH).await), (&20.into(), 20), "{done}");
 }
 
 async fn events_are_selected_by_id_aggregate_and_date(deployment: Deployment) {
