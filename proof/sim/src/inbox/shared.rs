@@ -107,8 +107,8 @@ pub struct State {
     /// The ticket of the await that is being resumed, and the reason.
     woken: Option<(u64, Wake)>,
     tickets: u64,
-    /// The ticket of each task's current await.
-    awaits: Vec<u64>,
+    /// The tickets of each task's pending awaits. A task has several while it acknowledges a batch.
+    awaits: Vec<Vec<u64>>,
     /// Awaits that end early when their process is asked to stop, as (process, task, ticket).
     pauses: Vec<(usize, usize, u64)>,
     /// For each transaction number, a counter that distinguishes successive uses of that number.
@@ -257,21 +257,21 @@ impl State {
         self.tickets += 1;
         let task = self.running.1;
         if task >= self.awaits.len() {
-            self.awaits.resize(task + 1, 0);
+            self.awaits.resize(task + 1, Vec::new());
         }
-        self.awaits[task] = self.tickets;
+        self.awaits[task].push(self.tickets);
         self.tickets
     }
 
     /// Returns true if the task is still suspended at this await.
     pub fn at_await(&self, task: usize, ticket: u64) -> bool {
-        self.awaits.get(task) == Some(&ticket)
+        self.awaits.get(task).is_some_and(|pending| pending.contains(&ticket))
     }
 
-    /// Cancels the task's pending await.
+    /// Cancels the task's pending awaits.
     pub fn cancel_task(&mut self, task: usize) {
-        if let Some(at) = self.awaits.get_mut(task) {
-            *at = 0;
+        if let Some(pending) = self.awaits.get_mut(task) {
+            pending.clear();
         }
     }
 
@@ -279,6 +279,9 @@ impl State {
     pub fn wake(&mut self, process: usize, task: usize, woken: Option<(u64, Wake)>) {
         self.running = (process, task);
         self.woken = woken;
+        if let Some((resumed, _)) = woken {
+            self.awaits[task].retain(|ticket| *ticket != resumed);
+        }
     }
 
     /// Returns the wake reason if this await is being resumed.
@@ -287,7 +290,7 @@ impl State {
     }
 
     fn task_at(&self, ticket: u64) -> Option<usize> {
-        self.awaits.iter().position(|at| *at == ticket)
+        self.awaits.iter().position(|pending| pending.contains(&ticket))
     }
 
     /// Schedules an await to resume after a short random delay.
