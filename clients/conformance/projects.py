@@ -6,9 +6,9 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from sqlalchemy import URL
@@ -107,6 +107,8 @@ class Variant:
     full: bool = False
     # False if handlers get the library's own transaction, so that the package cannot refuse a COMMIT.
     guarded: bool = True
+    # For each database, the round trips of a new push whose handler runs one statement.
+    round_trips: Mapping[str, int] = field(default_factory=dict, kw_only=True, hash=False)
 
 
 def check_in_parallel(chains: Iterable[Sequence[Project]]) -> dict[str, Future[None]]:

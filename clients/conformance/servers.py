@@ -114,7 +114,8 @@ class Database:
 
     def waiting(self, statement: str) -> int:
         """Returns the number of sessions in a statement that matches the LIKE pattern."""
-        mysql = "SELECT 1 FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE"
+        mysql = """SELECT 1 FROM information_schema.processlist
+            WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE"""
         postgres = """SELECT 1 FROM pg_stat_activity
             WHERE datname = current_database() AND wait_event_type = 'Lock' AND query ILIKE"""
         return len(self.rows(f"{mysql if self.is_mysql else postgres} '{statement}'"))
@@ -216,6 +217,7 @@ class Link:
     """A TCP proxy that simulates an outage for one program. It can read only connections without TLS."""
 
     COMMIT = re.compile(rb"(?<![a-z_])commit(?![a-z])", re.IGNORECASE)
+    LATENCY_SECONDS = 0.02
 
     def __init__(self, host: str, port: int) -> None:
         self._server = (host, port)
@@ -227,6 +229,8 @@ class Link:
         self._commit_to_lose: Literal["request", "reply"] | None = None
         self._awaiting_reply: socket.socket | None = None
         self.lost_commits = 0
+        self._round_trips: list[bytes] | None = None
+        self._unanswered: dict[socket.socket, bytes] = {}
         threading.Thread(target=self._accept, daemon=True).start()
 
     def cut(self) -> None:
@@ -241,6 +245,19 @@ class Link:
     def lose_commit(self, part: Literal["request", "reply"]) -> None:
         """Closes the connection of the next COMMIT, before the server gets it or instead of its reply."""
         self._commit_to_lose = part
+
+    @contextmanager
+    def recording(self) -> Iterator[list[bytes]]:
+        """Gives a list that gets the requests of each round trip.
+
+        Replies are late meanwhile, so that requests which do not wait for each other count as one round trip.
+        """
+        self._unanswered.clear()
+        self._round_trips = []
+        try:
+            yield self._round_trips
+        finally:
+            self._round_trips = None
 
     def close(self) -> None:
         self.cut()
@@ -272,6 +289,12 @@ class Link:
                 if is_lost:
                     self.lost_commits += 1
                     break
+                if (round_trips := self._round_trips) is not None:
+                    if is_request:
+                        self._unanswered[target] = self._unanswered.get(target, b"") + data
+                    elif source in self._unanswered:
+                        time.sleep(self.LATENCY_SECONDS)
+                        round_trips.append(self._unanswered.pop(source, b""))
                 target.sendall(data)
         self._shut(source, target)
 

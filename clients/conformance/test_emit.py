@@ -1,6 +1,7 @@
 """`emit`, and the test helpers."""
 
 import json
+import re
 import time
 from datetime import timedelta
 from typing import Any
@@ -182,6 +183,26 @@ def test_many_events_keep_their_order_across_statements(service: Service) -> Non
         for event_id, event in zip(ids, many, strict=True)
     ]
     assert (emit_many(service, Order(), []), service.stored(order)[0]) == ({"id": []}, 1)
+
+
+def test_default_ids_rise_within_a_call_and_from_call_to_call(service: Service) -> None:
+    # Without the column `sequence`, the ids order the events of one statement.
+    ids = [*emit_many(service, Order(), [{}] * 300)["id"], emit(service, Order())["id"]]
+    ids += emit_many(service, Order(), [{}] * 300)["id"]
+
+    assert ids == sorted(set(ids))
+    assert {(UUID(text).variant, UUID(text).version) for text in ids} == {(RFC_4122, 7)}
+    assert len({UUID(text).int >> 80 for text in ids}) < len(ids), "some ids share a millisecond"
+
+
+def test_error_names_the_position_of_an_invalid_event(service: Service) -> None:
+    order = Order()
+
+    error = emit_many(service, order, [{}, {}, {}, {"aggregate_id": "a" * 129}, {}])["error"]
+
+    assert re.search("event 3 of the list: .*129 characters", error)
+    assert "of the list" not in emit(service, order, aggregate_id="a" * 129)["error"]
+    assert events(service, order["id"]) == []
 
 
 @pytest.mark.only(language="python node go")

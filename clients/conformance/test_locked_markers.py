@@ -92,7 +92,7 @@ def test_loop_and_once_wait_for_a_concurrent_duplicate(service: Service, command
 
     with ThreadPoolExecutor() as threads, db.holding(markers) as other:
         result = threads.submit(is_duplicate)
-        service.until("the marker's INSERT", lambda: db.waiting("INSERT INTO %consumed_operation%"), 1)
+        service.until("the marker's INSERT", lambda: db.waiting("%INSERT %consumed_operation%"), 1)
         # This push begins to wait later, so a call with the same limit would have failed before it.
         assert push(service, order) == LOCKED
         other.commit()

@@ -125,7 +125,7 @@ def test_concurrent_attempt_on_the_other_path_is_awaited(service: Service) -> No
 
         with ThreadPoolExecutor() as threads, db.holding(marker) as other:
             result = threads.submit(deliver, service, path, order)
-            service.until("the copy's INSERT", lambda: db.waiting("INSERT %consumed_operation%"), 1)
+            service.until("the copy's INSERT", lambda: db.waiting("%INSERT %consumed_operation%"), 1)
             other.commit()
 
         assert (result.result(), service.stored(order)[0]) == ("ack", 0)

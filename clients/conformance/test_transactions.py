@@ -83,6 +83,40 @@ def test_rollback_as_sql_text_never_acknowledges_a_missing_effect(service: Servi
         assert (is_partly_applied(result), service.stored(order)) == (True, (0, 1))
 
 
+def test_writes_after_a_hidden_rollback_and_begin_are_not_committed(service: Service) -> None:
+    # No guard reads MySQL's executable comments, or PostgreSQL's nested ones.
+    restart = "/*! ROLLBACK AND CHAIN */" if service.database.is_mysql else "/* /* */ */ ROLLBACK AND CHAIN"
+    order = Order(restart)
+    order["sql"].append(order["sql"][0])
+
+    error = service.ask("once", key=order.key, payload=order, join=False)["error"]
+
+    assert "the transaction ended inside the handler" in error
+    assert service.handle(order) == "retry failed"
+    assert service.push(service.variant.adapters[0], order)[0] == 500
+    assert service.stored(order) == NOTHING
+
+
+def test_new_push_takes_the_stated_round_trips(service: Service) -> None:
+    expected = service.variant.round_trips.get("mysql" if service.database.is_mysql else "postgres")
+
+    def push() -> None:
+        assert service.push(service.variant.adapters[0], Order())[0] == 204
+
+    def record_push() -> list[bytes]:
+        with service.link.recording() as round_trips:
+            push()
+        return round_trips
+
+    # Drivers prepare a statement after some uses on each connection.
+    for _ in range(30):
+        push()
+    # A pool's health check or a stalled process can only add round trips.
+    fewest = min((record_push() for _ in range(5)), key=len)
+
+    assert expected in (None, len(fewest)), "\n".join(f"{request!r:.300}" for request in fewest)
+
+
 @pytest.mark.only(database="postgres")
 def test_hidden_error_that_aborted_the_transaction_is_a_counted_failure(service: Service) -> None:
     service.create_impatient(attempts_max=2)
