@@ -3,8 +3,6 @@ package consign
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,7 +37,7 @@ type Event struct {
 	// AggregateType has up to 64 characters.
 	AggregateType    string
 	AggregateVersion *int64
-	// ID has up to 64 characters. The default is a version 7 UUID, which is ordered by time.
+	// ID has up to 64 characters. The default is a version 7 UUID. These rise strictly within a process.
 	ID string
 	// Headers become message headers. Their JSON has up to 8 KiB.
 	Headers map[string]string
@@ -53,43 +51,63 @@ type Event struct {
 
 // Emit writes an event in the transaction tx, and returns the event's id.
 func (s *Store[Tx]) Emit(ctx context.Context, tx Tx, event Event) (string, error) {
-	ids, err := s.EmitMany(ctx, tx, []Event{event})
-	if err != nil {
+	r := s.prepare(ctx, &event)
+	if r.err != nil {
+		return "", fmt.Errorf("consign: %w", r.err)
+	}
+	if err := s.insertRows(ctx, tx, []row{r}); err != nil {
 		return "", err
 	}
-	return ids[0], nil
+	return event.ID, nil
 }
 
 // EmitMany is [Store.Emit] for many events, which it writes in their order with few statements. It returns their
-// ids. If an event is invalid, it writes none.
+// ids. If an event is invalid, it writes none, and the error has the event's index.
 func (s *Store[Tx]) EmitMany(ctx context.Context, tx Tx, events []Event) ([]string, error) {
 	ids, rows := make([]string, len(events)), make([]row, len(events))
 	for i, event := range events {
-		if event.Type == "" {
-			return nil, errors.New("consign: the event has no type")
+		if rows[i] = s.prepare(ctx, &event); rows[i].err != nil {
+			return nil, fmt.Errorf("consign: event %d of the list: %w", i, rows[i].err)
 		}
-		if event.ID == "" {
-			event.ID = newUUID()
-		}
-		ids[i], rows[i] = event.ID, s.newRow(event, s.headersOf(ctx, event))
-		if err := rows[i].err; err != nil {
-			return nil, fmt.Errorf("consign: cannot write the event: %w", err)
-		}
-		s.warnAboutPayload(ctx, event)
+		ids[i] = event.ID
 	}
 
+	if err := s.insertRows(ctx, tx, rows); err != nil {
+		return nil, err
+	}
+	return ids, nil
+}
+
+// prepare gives the event an id if it has none, and returns its checked row.
+func (s *Store[Tx]) prepare(ctx context.Context, event *Event) row {
+	if event.Type == "" {
+		return row{err: errors.New("the event has no type")}
+	}
+	if event.ID == "" {
+		event.ID = defaultIDs.next(time.Now())
+	}
+
+	r := s.newRow(*event, s.headersOf(ctx, *event))
+	if r.err != nil {
+		return row{err: fmt.Errorf("cannot write the event: %w", r.err)}
+	}
+	s.warnAboutPayload(ctx, *event)
+	return r
+}
+
+func (s *Store[Tx]) insertRows(ctx context.Context, tx Tx, rows []row) error {
 	start, size := 0, 0
 	for i, row := range rows {
 		size += row.jsonBytes
 		if end := i + 1; end == len(rows) || end-start == maxStatementRows || size >= maxStatementBytes {
 			insert, values := insertOf(rows[start:end])
 			if err := s.driver.Exec(ctx, tx, s.render(insert), values...); err != nil {
-				return nil, fmt.Errorf("consign: cannot write the event: %w", err)
+				return fmt.Errorf("consign: cannot write the event: %w", err)
 			}
 			start, size = end, 0
 		}
 	}
-	return ids, nil
+	return nil
 }
 
 // insertOf returns the statement that inserts the rows, and its values.
@@ -241,14 +259,4 @@ func nullIfEmpty(text string) any {
 		return nil
 	}
 	return text
-}
-
-// newUUID returns a version 7 UUID (RFC 9562, section 5.7). Its time order keeps the writes to the outbox's primary key
-// on few pages.
-func newUUID() string {
-	var b [16]byte
-	binary.BigEndian.PutUint64(b[:], uint64(time.Now().UnixMilli())<<16)
-	_, _ = rand.Read(b[6:]) // never fails
-	b[6], b[8] = b[6]&0x0f|0x70, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

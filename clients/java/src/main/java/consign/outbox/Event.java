@@ -4,6 +4,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * A row of the outbox. Start with {@link #of}.
@@ -14,15 +15,17 @@ import java.util.UUID;
  */
 public record Event(String id, String type, Object payload, String aggregateType, String aggregateId,
         Long aggregateVersion, Map<String, String> headers) {
+    private static final int COUNTER_BITS = 12;
+    /** The milliseconds of the last id, followed by a counter. A full counter carries into the milliseconds. */
+    private static final AtomicLong LAST_ID = new AtomicLong();
+
     public Event {
-        checkLength("id", Objects.requireNonNull(id, "id"), 64);
-        checkLength("type", Objects.requireNonNull(type, "type"), 64);
-        checkLength("aggregateType", aggregateType, 64);
-        checkLength("aggregateId", aggregateId, 128);
+        Objects.requireNonNull(id, "id");
+        Objects.requireNonNull(type, "type");
         headers = Map.copyOf(headers);
     }
 
-    /** Returns an event whose id is a version 7 UUID, which is ordered by time. */
+    /** Returns an event whose id is a version 7 UUID. These rise strictly, in the order of the calls. */
     public static Event of(String type, Object payload) {
         return new Event(newId(), type, payload, null, null, null, Map.of());
     }
@@ -46,11 +49,21 @@ public record Event(String id, String type, Object payload, String aggregateType
         return new Event(id, type, payload, aggregateType, aggregateId, aggregateVersion, extended);
     }
 
-    // RFC 9562, section 5.7. The time order keeps the writes to the outbox's primary key on few pages.
+    // RFC 9562, section 6.2, method 1. The rows of one statement have the same created_at, so on a table without
+    // sequence, only their ids keep them in order. 62 random bits keep an id apart from those of other processes.
     private static String newId() {
-        UUID random = UUID.randomUUID();
-        long high = System.currentTimeMillis() << 16 | 0x7000 | random.getMostSignificantBits() & 0xfff;
-        return new UUID(high, random.getLeastSignificantBits()).toString();
+        long now = System.currentTimeMillis() << COUNTER_BITS;
+        long next = LAST_ID.updateAndGet(last -> Math.max(last + 1, now));
+        long high = (next >>> COUNTER_BITS) << 16 | 0x7000 | next % (1 << COUNTER_BITS);
+        return new UUID(high, UUID.randomUUID().getLeastSignificantBits()).toString();
+    }
+
+    /** The store calls this, because only the store knows the event's position in a list. */
+    void checkLengths() {
+        checkLength("id", id, 64);
+        checkLength("type", type, 64);
+        checkLength("aggregateType", aggregateType, 64);
+        checkLength("aggregateId", aggregateId, 128);
     }
 
     // MySQL without strict mode would truncate a longer value.

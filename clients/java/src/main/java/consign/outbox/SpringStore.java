@@ -86,7 +86,11 @@ public final class SpringStore extends Store {
 
     /** Writes an event with a delay, a routing key or a business key. */
     public String emit(Event event, EmitOptions options) {
-        return emitMany(List.of(event), options).get(0);
+        try {
+            return emit(connection(), event, options);
+        } catch (SQLException error) {
+            throw translate(error);
+        }
     }
 
     /** Writes many events in the current transaction, in their order, and returns their ids. */

@@ -98,7 +98,7 @@ public sealed class Store permits SpringStore {
 
     /** Writes an event with a delay, a routing key or a business key. */
     public String emit(Connection connection, Event event, EmitOptions options) throws SQLException {
-        return emitMany(connection, List.of(event), options).get(0);
+        return emitAll(connection, List.of(event), options, false).get(0);
     }
 
     /** Writes many events in their order with few statements, and returns their ids. */
@@ -106,8 +106,13 @@ public sealed class Store permits SpringStore {
         return emitMany(connection, events, EmitOptions.DEFAULT);
     }
 
-    /** Writes many events, which all get the options. If an event is invalid, it writes none. */
+    /** Writes many events, which all get the options. If one is invalid, it writes none, and reports its index. */
     public List<String> emitMany(Connection connection, List<Event> events, EmitOptions options) throws SQLException {
+        return emitAll(connection, events, options, true);
+    }
+
+    private List<String> emitAll(Connection connection, List<Event> events, EmitOptions options, boolean isList)
+            throws SQLException {
         if (connection.getAutoCommit()) {
             throw new IllegalStateException("call emit() with the open transaction of the business change");
         } else if (events.isEmpty()) {
@@ -136,13 +141,33 @@ public sealed class Store permits SpringStore {
             optionValues.add(TimeUnit.MICROSECONDS.convert(options.delay));
         }
 
-        var rows = events.stream().map(event -> values(event, optionValues)).toList();
+        var rows = new ArrayList<List<Object>>();
+        for (Event event : events) {
+            try {
+                rows.add(values(event, optionValues));
+            } catch (RuntimeException error) {
+                throw isList ? withPosition(error, rows.size()) : error;
+            }
+        }
+
         checkWillCommit(connection, "event " + events.get(0).id() + " of the type " + events.get(0).type());
         insertEvents(connection, columns, parameters, rows);
         return events.stream().map(Event::id).toList();
     }
 
+    /** Keeps the error's class, which callers may catch. */
+    private static RuntimeException withPosition(RuntimeException error, int index) {
+        String message = "event " + index + " of the list: " + error.getMessage();
+        if (error.getClass() == IllegalArgumentException.class) {
+            return new IllegalArgumentException(message, error.getCause());
+        }
+        // Only the codec can create another exception of its own class.
+        error.addSuppressed(new IllegalArgumentException(message));
+        return error;
+    }
+
     private List<Object> values(Event event, List<Object> optionValues) {
+        event.checkLengths();
         var headers = new HashMap<>(event.headers());
         if (HAS_TELEMETRY && headers.keySet().stream().noneMatch("traceparent"::equalsIgnoreCase)) {
             Telemetry.inject(headers);
