@@ -77,7 +77,11 @@ final class Events {
 
     /** Returns the SQL expression for a payload of the usual size. {@code number} is an SQL expression too. */
     static String payloadExpression(String number) {
-        return payloadExpression(number, "'" + AFTER + "'");
+        return payloadExpression(number, PAYLOAD_BYTES);
+    }
+
+    static String payloadExpression(String number, int payloadBytes) {
+        return payloadExpression(number, "'" + after(payloadBytes) + "'");
     }
 
     private static String payloadExpression(String number, String after) {
@@ -85,8 +89,16 @@ final class Events {
     }
 
     static String payload(int number) {
+        return payload(number, AFTER);
+    }
+
+    static String payload(int number, int payloadBytes) {
+        return payload(number, after(payloadBytes));
+    }
+
+    private static String payload(int number, String after) {
         String digits = String.valueOf(number);
-        return BEFORE + "0".repeat(DIGITS - digits.length()) + digits + AFTER;
+        return BEFORE + "0".repeat(DIGITS - digits.length()) + digits + after;
     }
 
     /** Returns the number in a payload, whose spaces a relay may have removed. */

@@ -7,6 +7,11 @@ import java.util.Map;
 /** What is measured for a contender in one round. The lower-case name is the key in the JSON output. */
 enum Figure {
     PER_SECOND("per second", 0),
+    MILLISECONDS("     ms", 1),
+    INSERT_MILLISECONDS("INSERT ms", 1),
+    RATIO("ratio", 2),
+    RATIO_MIN("lowest", 2),
+    RATIO_MAX("highest", 2),
     RATIO_TO_DEBEZIUM("/ Debezium", 2),
     RATIO_TO_DEBEZIUM_BULK("/ bulk", 2),
     RATIO_TO_POLLER_ON_NEW_TABLE("/ poller, same table", 2),
@@ -24,6 +29,8 @@ enum Figure {
     DATABASE_CPU_US("database", 1),
     BROKER_CPU_US("broker", 1),
     RELAY_CPU_US("relay", 1),
+    WORKER_CPU_US("worker", 1),
+    CONSIGN_CPU_US("consign", 1),
     JIT_CPU_US("(JIT)", 0),
     POSTPONED_CPU_US("postponed µs", 0),
     POSTPONED_SECONDS("postponed s", 1),

@@ -4,9 +4,10 @@ import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.OptionalInt;
+import java.util.concurrent.Callable;
 
 /**
- * Runs Debezium, a batch poller, River and consign in turn on the same servers.
+ * Runs Debezium, a batch poller, job queues and consign in turn on the same servers.
  * {@code cargo xtask compare} starts it.
  *
  * <ul>
@@ -25,6 +26,8 @@ import java.util.OptionalInt;
  *   <li>For pushes, consign and the {@link RiverRelay} send a keyed backlog to the {@link PushHandler}.
  *       {@link GoPrograms} builds the latter two, and the {@link GoPollerRelay} for the ordinary load.
  *   <li>{@link Wire} compares the Kafka records of both relays for the {@link WireRows}.
+ *   <li>{@link Workers} runs the rounds of {@code --only worker}, which has its own {@link WorkerOptions}. A
+ *       {@link WorkerRun} measures one {@link Worker}, and {@link WorkerPrograms} installs them.
  * </ul>
  */
 public final class Main {
@@ -33,9 +36,9 @@ public final class Main {
     private Main() {}
 
     public static void main(String[] arguments) {
-        Options options;
+        Callable<Boolean> comparison;
         try {
-            options = Options.parse(List.of(arguments));
+            comparison = parse(List.of(arguments));
         } catch (IllegalArgumentException error) {
             System.err.println("compare: " + error.getMessage() + "; `cargo xtask help` lists the options");
             System.exit(2);
@@ -46,7 +49,7 @@ public final class Main {
         }
         int code = 1;
         try {
-            code = run(options) ? 0 : 1;
+            code = comparison.call() ? 0 : 1;
         } catch (IllegalStateException error) {
             progress("error: " + error.getMessage());
         } catch (Exception error) {
@@ -56,6 +59,15 @@ public final class Main {
             // Runs the shutdown hook of Servers, although the clients' threads may still be alive.
             System.exit(code);
         }
+    }
+
+    private static Callable<Boolean> parse(List<String> arguments) {
+        if (WorkerOptions.areSelected(arguments)) {
+            WorkerOptions options = WorkerOptions.parse(arguments);
+            return () -> Workers.run(options);
+        }
+        Options options = Options.parse(arguments);
+        return () -> run(options);
     }
 
     private static boolean run(Options options) throws Exception {

@@ -107,7 +107,7 @@ record Options(
                 case "--steady-seconds" -> steadySeconds = OptionalInt.of(number(option, words, 1, 600));
                 case "--rate" -> rate = OptionalInt.of(number(option, words, 0, 5000));
                 case "--debezium-poll-ms" -> pollMillis = number(option, words, 1, 1000);
-                case "--only" -> only.addAll(List.of(value(option, words).split("[/,]", -1)));
+                case "--only" -> only.addAll(names(value(option, words)));
                 case "--skip" -> skip.addAll(List.of(value(option, words).split(",", -1)));
                 default -> throw new IllegalArgumentException("unknown option `" + option + "`");
             }
@@ -281,21 +281,26 @@ record Options(
         return constant.name().toLowerCase(Locale.ROOT);
     }
 
+    /** Splits a value of {@code --only}. */
+    static List<String> names(String value) {
+        return List.of(value.split("[/,]", -1));
+    }
+
     /** Removes the names of constants from {@code words}. Returns those constants, or else {@code usual}. */
-    private static <T extends Enum<T>> List<T> take(List<String> words, T[] all, List<T> usual) {
+    static <T extends Enum<T>> List<T> take(List<String> words, T[] all, List<T> usual) {
         List<T> named = Arrays.stream(all).filter(constant -> words.contains(name(constant))).toList();
         words.removeAll(named.stream().map(Options::name).toList());
         return named.isEmpty() ? usual : named;
     }
 
-    private static String value(String option, Iterator<String> words) {
+    static String value(String option, Iterator<String> words) {
         if (!words.hasNext()) {
             throw new IllegalArgumentException(option + " needs a value");
         }
         return words.next();
     }
 
-    private static int number(String option, Iterator<String> words, int min, int max) {
+    static int number(String option, Iterator<String> words, int min, int max) {
         String text = value(option, words);
         int number = text.matches("[0-9]{1,9}") ? Integer.parseInt(text) : -1;
         if (number < min || number > max) {
@@ -313,7 +318,7 @@ record Options(
         return Integer.parseInt(text);
     }
 
-    private static Path executable(String option, Iterator<String> words) {
+    static Path executable(String option, Iterator<String> words) {
         String name = value(option, words);
         Path file = Path.of(name).toAbsolutePath();
         if (!Files.isRegularFile(file) || !Files.isExecutable(file)) {

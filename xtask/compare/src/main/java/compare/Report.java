@@ -7,7 +7,9 @@ import compare.Options.Workload;
 import compare.Pair.Round;
 import io.debezium.connector.mysql.Module;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.EnumMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -17,7 +19,7 @@ import java.util.stream.Stream;
 final class Report {
     private static final String ORDER_NOTE =
             "Out of order: events that first arrived after a later one of their key, in the worst round.";
-    private static final String OTHERS_NOTE =
+    static final String OTHERS_NOTE =
             "Others: the share of the machine that the kernel and other processes took.";
 
     private Report() {}
@@ -35,12 +37,16 @@ final class Report {
     }
 
     static String table(Round round) {
+        return table(round.figures());
+    }
+
+    static String table(Map<? extends Enum<?>, Map<Figure, Double>> rows) {
         List<Figure> columns =
-                round.figures().values().stream().flatMap(row -> row.keySet().stream()).distinct().sorted().toList();
-        int width = round.figures().keySet().stream().mapToInt(it -> it.name().length()).max().orElse(1);
+                rows.values().stream().flatMap(row -> row.keySet().stream()).distinct().sorted().toList();
+        int width = rows.keySet().stream().mapToInt(it -> it.name().length()).max().orElse(1);
         StringBuilder text = new StringBuilder(" ".repeat(2 + width));
         columns.forEach(figure -> text.append(cell(figure, figure.title)));
-        round.figures().forEach((contender, row) -> {
+        rows.forEach((contender, row) -> {
             text.append(("\n  %-" + width + "s").formatted(Options.name(contender)));
             columns.forEach(it -> text.append(cell(it, row.containsKey(it) ? it.format(row.get(it)) : "-")));
         });
@@ -66,9 +72,9 @@ final class Report {
             result.rate().ifPresent(rate -> pair.put("rate", rate));
             result.rounds().forEach((workload, rounds) -> {
                 ObjectNode node = pair.putObject(Options.name(workload));
-                put(node, medians(rounds));
+                put(node, medians(rounds).figures());
                 ArrayNode each = node.putArray("rounds");
-                rounds.forEach(round -> put(each.addObject(), round));
+                rounds.forEach(round -> put(each.addObject(), round.figures()));
             });
         }
         document.put("debezium_version", Module.version())
@@ -83,8 +89,8 @@ final class Report {
         return document;
     }
 
-    private static void put(ObjectNode node, Round round) {
-        round.figures().forEach((contender, row) -> {
+    static void put(ObjectNode node, Map<? extends Enum<?>, Map<Figure, Double>> rows) {
+        rows.forEach((contender, row) -> {
             ObjectNode figures = node.putObject(Options.name(contender));
             row.forEach((figure, value) -> figures.put(Options.name(figure), rounded(value)));
         });
@@ -120,25 +126,32 @@ final class Report {
         return Math.round(value * 1000) / 1000.0;
     }
 
-    /** Returns each figure's median over the rounds that measured it, but the most events out of order. */
     static Round medians(List<Round> rounds) {
-        Map<Contender, Map<Figure, Double>> medians = new EnumMap<>(Contender.class);
-        for (Contender contender : rounds.get(0).figures().keySet()) {
+        return new Round(mediansOf(rounds.stream().map(Round::figures).toList()));
+    }
+
+    /** Returns each figure's median over the rounds that measured it, but the most events out of order. */
+    static <C> Map<C, Map<Figure, Double>> mediansOf(List<Map<C, Map<Figure, Double>>> rounds) {
+        Map<C, Map<Figure, Double>> medians = new LinkedHashMap<>();
+        for (C contender : rounds.get(0).keySet()) {
             Map<Figure, Double> row = new EnumMap<>(Figure.class);
             for (Figure figure : Figure.values()) {
-                List<Double> sorted = rounds.stream()
-                        .map(round -> round.figures().get(contender).get(figure))
+                List<Double> values = rounds.stream()
+                        .map(round -> round.get(contender).get(figure))
                         .filter(Objects::nonNull)
-                        .sorted()
                         .toList();
-                if (!sorted.isEmpty()) {
-                    double median = (sorted.get((sorted.size() - 1) / 2) + sorted.get(sorted.size() / 2)) / 2;
-                    row.put(figure, figure == Figure.OUT_OF_ORDER ? sorted.get(sorted.size() - 1) : median);
+                if (!values.isEmpty()) {
+                    row.put(figure, figure == Figure.OUT_OF_ORDER ? Collections.max(values) : median(values));
                 }
             }
             medians.put(contender, row);
         }
-        return new Round(medians);
+        return medians;
+    }
+
+    static double median(List<Double> values) {
+        List<Double> sorted = values.stream().sorted().toList();
+        return (sorted.get((sorted.size() - 1) / 2) + sorted.get(sorted.size() / 2)) / 2;
     }
 
     private static List<String> pushNotes(Options options) {
@@ -210,6 +223,12 @@ final class Report {
         }
         notes.add("Event ids are %s. Plain outbox tables and River's jobs have sequence numbers instead."
                 .formatted(options.ids() == EventIds.RANDOM ? "random UUIDs" : "UUIDv7"));
+        notes.addAll(variableNotes());
+        return notes;
+    }
+
+    static List<String> variableNotes() {
+        List<String> notes = new ArrayList<>();
         System.getenv().forEach((name, value) -> {
             if (ConsignRelay.inherits(name)) {
                 notes.add("consign ran with " + name + "=" + value + ".");

@@ -34,13 +34,17 @@ final class Servers {
         List<String> names = new ArrayList<>();
         options.databases().forEach(database -> names.add(Options.name(database)));
         options.brokers().stream().map(broker -> broker.service).filter(Objects::nonNull).forEach(names::add);
+        return start(names, options.isOrdinary() && options.databases().contains(Database.Kind.POSTGRES));
+    }
+
+    static Servers start(List<String> names, boolean countsPostgresStatements) throws Exception {
         Runtime.getRuntime().addShutdownHook(new Thread(Servers::stop));
         // A comparison that was killed with SIGKILL has left its servers running.
         remove();
         Files.createDirectories(FOLDER);
         System.setProperty(Jvm.ROCKETMQ_LOGS, FOLDER.toString());
         xtask(List.of("up"), names);
-        if (options.isOrdinary() && options.databases().contains(Database.Kind.POSTGRES)) {
+        if (countsPostgresStatements) {
             restartPostgresWith(Activity.POSTGRES_EXTENSION);
         }
         Servers servers = new Servers();
@@ -95,7 +99,7 @@ final class Servers {
         synchronized (Servers.class) {
             stopping = true;
         }
-        ProcessHandle.current().children().forEach(ProcessHandle::destroyForcibly);
+        ProcessHandle.current().descendants().forEach(ProcessHandle::destroyForcibly);
         try {
             remove();
         } catch (IOException | InterruptedException | IllegalStateException error) {

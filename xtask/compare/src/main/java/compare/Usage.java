@@ -29,6 +29,16 @@ record Usage(long nanos, double database, double broker, double relay, double co
                 brokerCompilers + relayCompilers, others);
     }
 
+    /** The same for a worker, which counts as the broker. Its child process, consign, counts as the relay. */
+    static Usage readWorker(long databasePid, ProcessHandle worker) throws IOException {
+        Usage all = read(databasePid, worker.pid(), null);
+        double children = 0;
+        for (ProcessHandle child : worker.children().toList()) {
+            children += micros(child.pid());
+        }
+        return new Usage(all.nanos, all.database, all.broker - children, children, all.compilers, all.others);
+    }
+
     Usage since(Usage start) {
         return new Usage(nanos - start.nanos, database - start.database, broker - start.broker, relay - start.relay,
                 compilers - start.compilers, others - start.others);

@@ -1,0 +1,22 @@
+"""consign's worker with a task on psycopg."""
+
+import os
+from typing import Any
+
+from consign_outbox import Job
+from consign_outbox.psycopg import Inbox
+from psycopg import Connection
+from psycopg_pool import ConnectionPool
+
+pool = ConnectionPool(os.environ["DATABASE_URL"], max_size=10, open=False)
+inbox = Inbox("app", pool.connection, schema="consign")
+
+
+@inbox.task("OrderPaid", key="order:{n}:paid")
+def record(order: dict[str, str], job: Job[Connection[Any]]) -> None:
+    with job.finish() as db:
+        db.execute("INSERT INTO effect (n) VALUES (%s)", [order["n"]])
+
+
+with pool:
+    inbox.main(concurrency=8)
