@@ -1,32 +1,39 @@
 """procrastinate's worker. Like consign's, it takes `migrate` or `--until-idle`.
 
-The task is asynchronous, as procrastinate recommends. Autocommit saves a BEGIN and a COMMIT around each of
-its statements, and around the task's.
+This is the fastest setup that we found. The task is asynchronous, and shares a pool with procrastinate.
+Autocommit saves a BEGIN and a COMMIT around each statement. A pool that procrastinate creates would also
+test a connection before each use.
 """
 
+import asyncio
 import os
 import sys
 
 from procrastinate import App, PsycopgConnector
 from psycopg import AsyncConnection
+from psycopg_pool import AsyncConnectionPool
 
 
 async def configure(db: AsyncConnection) -> None:
     await db.set_autocommit(True)
 
 
-connector = PsycopgConnector(conninfo=os.environ["DATABASE_URL"], max_size=10, configure=configure)
-app = App(connector=connector)
+pool = AsyncConnectionPool(os.environ["DATABASE_URL"], max_size=10, open=False, configure=configure)
+app = App(connector=PsycopgConnector())
 
 
 @app.task(name="OrderPaid")
 async def record(n: str, pad: str) -> None:
-    async with connector.pool.connection() as db:
+    async with pool.connection() as db:
         await db.execute("INSERT INTO effect (n) VALUES (%s)", [n])
 
 
-if "migrate" in sys.argv:
-    with app.open():
-        app.schema_manager.apply_schema()
-else:
-    app.run_worker(concurrency=8, wait="--until-idle" not in sys.argv)
+async def main() -> None:
+    async with pool, app.open_async(pool):
+        if "migrate" in sys.argv:
+            await app.schema_manager.apply_schema_async()
+        else:
+            await app.run_worker_async(concurrency=8, wait="--until-idle" not in sys.argv)
+
+
+asyncio.run(main())
