@@ -34,12 +34,32 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
     return [sys.executable, "program.py", variant.library], sqlalchemy_url(url)
 
 
+# Only psycopg sends BEGIN and COMMIT with a statement. On MySQL, SQLAlchemy's pool adds a ROLLBACK.
+ROUND_TRIPS = {
+    "sqlalchemy": {"postgres": 5, "mysql": 8},
+    # asyncpg prepares the handler's new statement first.
+    "asyncio": {"postgres": 6, "mysql": 8},
+    # Each request opens a connection.
+    "django": {"postgres": 6, "mysql": 15},
+    # The pool tests its connection, and the application runs a query before each request.
+    "flask": {"postgres": 7, "mysql": 10},
+    "psycopg": {"postgres": 3},
+}
+
+
+def variant(library: str, *adapters: str, full: bool = True) -> Variant:
+    round_trips = ROUND_TRIPS[library]
+    return Variant(
+        "python", library, adapters, PROGRAM, launch, tuple(round_trips), full, round_trips=round_trips
+    )
+
+
 VARIANTS = [
-    Variant("python", "sqlalchemy", ("wsgi", "asgi"), PROGRAM, launch),
-    Variant("python", "asyncio", ("asgi",), PROGRAM, launch, full=True),
-    Variant("python", "django", ("view",), PROGRAM, launch, full=True),
-    Variant("python", "flask", ("wsgi",), PROGRAM, launch, full=True),
-    Variant("python", "psycopg", ("wsgi",), PROGRAM, launch, ("postgres",), full=True),
+    variant("sqlalchemy", "wsgi", "asgi", full=False),
+    variant("asyncio", "asgi"),
+    variant("django", "view"),
+    variant("flask", "wsgi"),
+    variant("psycopg", "wsgi"),
 ]
 
 

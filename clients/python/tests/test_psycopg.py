@@ -21,9 +21,12 @@ def connection() -> Iterator[Connection]:
         yield opened
 
 
-def inbox_for(connection: Connection, handler: Callable[[Connection, Any], object]) -> Inbox:
-    inbox = Inbox("billing", lambda: nullcontext(connection), schema=SCHEMA)
+def inbox_for(connection: Connection, handler: Callable[[Connection, Any], object], **options: Any) -> Inbox:
+    inbox = Inbox("billing", lambda: nullcontext(connection), schema=SCHEMA, **options)
     inbox.handler("Sold", key="{id}")(handler)
+    # Only the first attempt checks the account's privileges, and sends BEGIN and COMMIT by themselves.
+    with suppress(RuntimeError):
+        inbox.once(Sale().id, lambda _: None)
     return inbox
 
 
@@ -53,6 +56,54 @@ def test_handler_that_ends_its_transaction_stores_nothing(connection: Connection
 
     assert (result.outcome, sale.stored()) == ("failed", NOTHING)
     assert "is refused" in str(result.error)
+
+
+@pytest.mark.parametrize("ending", ["commit", "rollback"])
+def test_connection_of_a_cursor_cannot_end_the_transaction(connection: Connection, ending: str) -> None:
+    sale = Sale()
+    inbox = inbox_for(connection, lambda each, _: getattr(each.execute(sale.insert).connection, ending)())
+
+    assert isinstance(inbox.handle(*sale.message).error, psycopg.ProgrammingError)
+    assert sale.stored() == NOTHING
+
+    connection.execute(sale.insert)
+    connection.commit()
+    assert sale.stored() == (1, 0)
+
+
+def test_failed_commit_is_reported_as_itself(connection: Connection) -> None:
+    sale = Sale()
+    inbox = inbox_for(connection, lambda each, _: each.execute("INSERT INTO seat VALUES (1), (1)"))
+
+    assert isinstance(inbox.handle(*sale.message).error, psycopg.errors.UniqueViolation)
+    assert sale.stored() == NOTHING
+
+
+@pytest.mark.parametrize("isolation", [None, "serializable"])
+def test_transaction_has_the_connections_settings(connection: Connection, isolation: str | None) -> None:
+    connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
+    connection.deferrable = True
+    sql = "SELECT current_setting('transaction_isolation'), current_setting('transaction_deferrable')"
+    seen = list[Any]()
+    inbox = inbox_for(connection, lambda each, _: seen.extend(each.execute(sql)), isolation=isolation)
+
+    assert inbox.handle(*Sale().message).outcome == "applied"
+    assert seen == [(isolation or "repeatable read", "on")]
+
+    connection.read_only = True
+    assert isinstance(inbox.handle(*Sale().message).error, psycopg.errors.ReadOnlySqlTransaction)
+
+
+@pytest.mark.parametrize("are_standard", ["on", "off"])
+def test_key_and_id_are_stored_as_given(connection: Connection, are_standard: str) -> None:
+    connection.execute(f"SET standard_conforming_strings = {are_standard}")
+    connection.commit()
+    key = f"{Sale().id} é😀 \\'; COMMIT; -- %s %(key)s $1 \\"
+
+    assert inbox_for(connection, lambda *_: None).once(key, lambda _: None, event_id=key)
+
+    sql = f"SELECT event_id, fingerprint FROM {SCHEMA}.consumed_operation WHERE business_key = %s"
+    assert connection.execute(sql, [key]).fetchall() == [(key, None)] * 2
 
 
 def test_nested_transaction_is_a_savepoint(connection: Connection) -> None:

@@ -90,7 +90,7 @@ class Driver(ABC, Generic[Transaction]):
 
     @abstractmethod
     def query(self, transaction: Transaction, sql: str, values: Values) -> Rows:
-        """Runs a SELECT, and returns its rows as sequences."""
+        """Runs a SELECT, and returns its rows as sequences. On PostgreSQL, its WITH clause may write."""
 
     def current(self) -> Transaction | None:
         """Returns the framework's open transaction, in which `once` refuses to run without `within`."""
@@ -150,6 +150,22 @@ class Driver(ABC, Generic[Transaction]):
     def _thread_scope(self) -> AbstractContextManager[object]:
         """Surrounds all pushes of one of the worker's threads."""
         return nullcontext()
+
+
+class MergingDriver(Driver[Transaction]):
+    """Can send PostgreSQL's BEGIN and COMMIT in the round trip of another statement."""
+
+    @abstractmethod
+    def _lend(self) -> AbstractContextManager[Transaction]:
+        """Gives a connection on which no transaction has begun, and rolls back if the block raises."""
+
+    @abstractmethod
+    def _begin_with(self, transaction: Transaction, isolation: str | None, sql: str, values: Values) -> int:
+        """Begins a transaction, runs a SELECT, and returns the number of its rows."""
+
+    @abstractmethod
+    def _commit_with(self, transaction: Transaction, sql: str, values: Values) -> Exception | None:
+        """Runs a statement, and commits unless it fails. Returns that failure, and raises any other."""
 
 
 @contextmanager

@@ -13,15 +13,6 @@ from ._result import RetryLater
 # PostgreSQL's lock_not_available, and MySQL's ER_LOCK_WAIT_TIMEOUT.
 LOCK_TIMEOUTS = ("55P03", "1205")
 
-# WHERE sets the limit before the row is inserted, and RETURNING restores the application's value afterwards.
-# If no row is inserted, the handler does not run, and the limit ends with the transaction.
-LIMITED_POSTGRES_INSERT = """WITH usual AS MATERIALIZED (SELECT current_setting('lock_timeout') AS timeout)
-    INSERT INTO {table} (consumer_name, business_key, event_id, fingerprint)
-    SELECT %(name)s, %(key)s, %(event_id)s, %(fingerprint)s
-    FROM usual WHERE set_config('lock_timeout', '1s', true) IS NOT NULL
-    ON CONFLICT DO NOTHING
-    RETURNING set_config('lock_timeout', (SELECT timeout FROM usual), true)"""
-
 
 class BusyError(RetryLater):
     """Nothing has run, because another attempt has the key."""
@@ -40,20 +31,30 @@ class MarkerLockedError(BusyError):
         super().__init__("the marker is locked: an earlier attempt may still be running", 15)
 
 
+def limit_postgres_wait(insert: str) -> str:
+    """Completes an INSERT … SELECT of one row, which then skips a duplicate, and returns an inserted row.
+
+    WHERE sets the limit before the row is inserted, and RETURNING then restores the application's value.
+    If no row is inserted, the handler does not run, and the limit ends with the transaction.
+    """
+    return f"""WITH usual AS MATERIALIZED (SELECT current_setting('lock_timeout') AS timeout)
+        {insert}
+        FROM usual WHERE set_config('lock_timeout', '1s', true) IS NOT NULL
+        ON CONFLICT DO NOTHING
+        RETURNING set_config('lock_timeout', (SELECT timeout FROM usual), true)"""
+
+
 @contextmanager
 def limiting_mysql_wait(driver: Driver[Transaction], transaction: Transaction) -> Iterator[None]:
     """MySQL's timeout belongs to the session, so a rollback does not restore it."""
-
-    def set_timeout(seconds: int) -> None:
-        driver.execute(transaction, f"SET SESSION innodb_lock_wait_timeout = {seconds}", {})
-
-    usual = int(driver.query(transaction, "SELECT @@innodb_lock_wait_timeout", {})[0][0])
+    limit = "SET @consign_lock_wait = @@innodb_lock_wait_timeout, SESSION innodb_lock_wait_timeout = 1"
+    restore = "SET SESSION innodb_lock_wait_timeout = @consign_lock_wait"
 
     try:
-        set_timeout(1)
+        driver.execute(transaction, limit, {})
         yield
     except BaseException:
         with suppress(Exception):  # the connection may be closed already
-            set_timeout(usual)
+            driver.execute(transaction, restore, {})
         raise
-    set_timeout(usual)
+    driver.execute(transaction, restore, {})

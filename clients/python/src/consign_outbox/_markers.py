@@ -9,13 +9,13 @@ import secrets
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
-from typing import Generic, Literal, get_args
+from typing import Generic, Literal, NoReturn, get_args
 
-from ._driver import Driver, Transaction, is_postgres
+from ._driver import Driver, MergingDriver, Transaction, Values, is_postgres
 from ._errors import DENIED, database_code, find_hidden_deadlock
 from ._event import qualify
 from ._identity import KEY_CHARACTERS_MAX, is_same_operation
-from ._lock_wait import LIMITED_POSTGRES_INSERT, LOCK_TIMEOUTS, MarkerLockedError, limiting_mysql_wait
+from ._lock_wait import LOCK_TIMEOUTS, MarkerLockedError, limit_postgres_wait, limiting_mysql_wait
 from ._log import Warnings, log
 from ._result import Conflict, PartlyApplied
 
@@ -23,7 +23,12 @@ from ._result import Conflict, PartlyApplied
 PROVISIONAL = "partial:"
 PUSHED_SUFFIX = ":pushed"
 _TABLE = "consumed_operation"
-_WHERE = "WHERE consumer_name = %(name)s AND business_key = %(key)s"
+_IS_MARKER = "consumer_name = %(name)s AND business_key = %(key)s"
+_IS_COPY = "consumer_name = %(other_name)s AND business_key = %(other_key)s"
+_COLUMNS = "consumer_name, business_key, event_id, fingerprint"
+_MARKER_ROW = "%(name)s, %(key)s, %(event_id)s, %(fingerprint)s"
+_COPY_ROW = "%(other_name)s, %(other_key)s, %(event_id)s, %(fingerprint)s, 0"
+_DIVISION_BY_ZERO = "22012"
 
 Isolation = Literal["read committed", "repeatable read", "serializable"]
 
@@ -50,6 +55,15 @@ class Marker:
     def other_name(self) -> str:
         return self.name.removesuffix(PUSHED_SUFFIX) if self.is_pushed else self.name + PUSHED_SUFFIX
 
+    @property
+    def primary_keys(self) -> Values:
+        return {
+            "name": self.name,
+            "key": self.key,
+            "other_name": self.other_name,
+            "other_key": self.other_key,
+        }
+
 
 class BrokenTransactionError(Exception):
     """The handler returned, but its transaction can no longer commit the marker."""
@@ -67,6 +81,17 @@ class AlreadyApplied(Exception):
 
 class Undo(Exception):
     """Rolls back a block that has served its purpose."""
+
+
+@dataclass(frozen=True)
+class _Attempt(Generic[Transaction]):
+    transaction: Transaction
+    on_postgres: bool
+    marker: Marker
+    # The fingerprint with which the marker is inserted.
+    first: str | None
+    # If there is one, the marker's INSERT begins the transaction, and its UPDATE commits.
+    merging: MergingDriver[Transaction] | None = None
 
 
 class Markers(Generic[Transaction]):
@@ -139,25 +164,29 @@ class Markers(Generic[Transaction]):
             with self.begin(within) as transaction:
                 other = self._read_other(transaction, marker, locks=False)
 
+        may_merge = within is None and self._may_update
+        merging = self._driver if may_merge and isinstance(self._driver, MergingDriver) else None
         insert_error = None
         try:
-            with self.begin(within) as transaction:
+            with merging._lend() if merging else self.begin(within) as transaction:
+                on_postgres = is_postgres(self._driver.dialect(transaction))
                 is_provisional = self._check_privilege(transaction)
                 first = PROVISIONAL + secrets.token_hex(28) if is_provisional else marker.fingerprint
+                attempt = _Attempt(transaction, on_postgres, marker, first, merging)
                 try:
-                    self._insert(transaction, marker, first)
+                    has_copy = self._insert(attempt, needs_copy=not marker.is_from_queue)
                 except Exception as error:
                     insert_error = error
                     raise
 
-                if not marker.is_from_queue and not self._insert_copy(transaction, marker, first):
+                if not marker.is_from_queue and not has_copy:
                     other = self._read_other(transaction, marker, locks=is_provisional or within is not None)
                 if other:
                     _check_duplicate(marker, other[0])
                 else:
                     yield transaction
                 # A duplicate keeps this marker too, because consign's verification looks for it.
-                self._complete(transaction, marker, first)
+                self._complete(attempt, has_copy)
             if not other:
                 return
         except Exception as error:
@@ -189,7 +218,9 @@ class Markers(Generic[Transaction]):
             # This never commits, because a scoped session may have the changes of a failed task.
             with suppress(Undo), self._driver.transaction() as transaction:
                 if not (stored := self._read(transaction, marker, is_joined=False)):
-                    self._insert(transaction, Marker(marker.name, f"probe:{secrets.token_hex(16)}"), None)
+                    on_postgres = is_postgres(self._driver.dialect(transaction))
+                    probe = Marker(marker.name, f"probe:{secrets.token_hex(16)}")
+                    self._insert(_Attempt(transaction, on_postgres, probe, None), needs_copy=False)
                 raise Undo
         except Exception:
             return "database failing"
@@ -230,67 +261,107 @@ class Markers(Generic[Transaction]):
                 )
         return self._may_update
 
-    def _insert(self, transaction: Transaction, marker: Marker, fingerprint: str | None) -> None:
-        sql = (
-            f"INSERT INTO {self._table} (consumer_name, business_key, event_id, fingerprint) "
-            "VALUES (%(name)s, %(key)s, %(event_id)s, %(fingerprint)s)"
-        )
-        is_mysql = not is_postgres(self._driver.dialect(transaction))
-        if not is_mysql:
-            limited = LIMITED_POSTGRES_INSERT.format(table=self._table)
-            sql = limited if marker.is_pushed else f"{sql} ON CONFLICT DO NOTHING"
-        values = {"name": marker.name, "key": marker.key, "event_id": marker.event_id}
+    def _insert(self, attempt: _Attempt[Transaction], needs_copy: bool) -> bool:
+        """Raises unless it inserts the marker, and returns whether it has also inserted the copy.
 
-        limits_session = is_mysql and marker.is_pushed
-        with limiting_mysql_wait(self._driver, transaction) if limits_session else nullcontext():
-            count = self._driver.execute(transaction, sql, values | {"fingerprint": fingerprint})
-        if count != 1:
+        The copy waits for a transaction that is inserting a row under the other name.
+        """
+        transaction, marker = attempt.transaction, attempt.marker
+        values = {**marker.primary_keys, "event_id": marker.event_id, "fingerprint": attempt.first}
+
+        if attempt.on_postgres:
+            sql = _build_postgres_insert(self._table, marker.is_pushed, needs_copy)
+            if attempt.merging:
+                count = attempt.merging._begin_with(transaction, self._isolation, sql, values)
+            else:
+                count = len(self._driver.query(transaction, sql, values))
+        else:
+            with limiting_mysql_wait(self._driver, transaction) if marker.is_pushed else nullcontext():
+                sql = f"INSERT INTO {self._table} ({_COLUMNS}) VALUES ({_MARKER_ROW})"
+                count = self._driver.execute(transaction, sql, values)
+            if count == 1 and needs_copy:
+                # IGNORE hides only a duplicate, because the table has just accepted these values.
+                sql = (
+                    f"INSERT IGNORE INTO {self._table} ({_COLUMNS}, comparison_version) VALUES ({_COPY_ROW})"
+                )
+                count += self._driver.execute(transaction, sql, values)
+
+        if count < 1:
             raise RuntimeError("the marker exists but cannot be read: it may have just been deleted")
-
-    def _insert_copy(self, transaction: Transaction, marker: Marker, fingerprint: str | None) -> bool:
-        """Returns false if the other name has a row. Waits for a transaction that is inserting one."""
-        into = (
-            f"INTO {self._table} (consumer_name, business_key, event_id, fingerprint, comparison_version) "
-            "VALUES (%(name)s, %(key)s, %(event_id)s, %(fingerprint)s, 0)"
-        )
-        is_mysql = not is_postgres(self._driver.dialect(transaction))
-        # IGNORE hides only a duplicate, because the table has just accepted these values.
-        sql = f"INSERT IGNORE {into}" if is_mysql else f"INSERT {into} ON CONFLICT DO NOTHING"
-        values = {"name": marker.other_name, "key": marker.other_key, "event_id": marker.event_id}
-        return self._driver.execute(transaction, sql, values | {"fingerprint": fingerprint}) == 1
+        return count == 2
 
     def _read_other(self, transaction: Transaction, marker: Marker, locks: bool) -> list[str | None]:
         """Skips consign's own markers and copies, which have a version and prove no effect by themselves."""
-        sql = f"SELECT fingerprint FROM {self._table} {_WHERE} AND comparison_version IS NULL"
+        sql = f"SELECT fingerprint FROM {self._table} WHERE {_IS_COPY} AND comparison_version IS NULL"
         if locks and not is_postgres(self._driver.dialect(transaction)):
             sql += " LOCK IN SHARE MODE"
-        values = {"name": marker.other_name, "key": marker.other_key}
-        return [row[0] for row in self._driver.query(transaction, sql, values)]
+        return [row[0] for row in self._driver.query(transaction, sql, marker.primary_keys)]
 
     def _read(self, transaction: Transaction, marker: Marker, is_joined: bool) -> list[str | None]:
-        sql = f"SELECT fingerprint FROM {self._table} {_WHERE}"
+        sql = f"SELECT fingerprint FROM {self._table} WHERE {_IS_MARKER}"
         if is_joined and not is_postgres(self._driver.dialect(transaction)):
             sql += " LOCK IN SHARE MODE"  # the transaction's snapshot may be older than the marker
-        return [
-            row[0] for row in self._driver.query(transaction, sql, {"name": marker.name, "key": marker.key})
-        ]
+        return [row[0] for row in self._driver.query(transaction, sql, marker.primary_keys)]
 
-    def _complete(self, transaction: Transaction, marker: Marker, first: str | None) -> None:
-        # After an error that the handler caught, COMMIT can report success for a rolled-back transaction.
+    def _complete(self, attempt: _Attempt[Transaction], has_copy: bool) -> None:
+        """After an error that the handler caught, COMMIT can report success for a rolled-back transaction."""
+        transaction, marker = attempt.transaction, attempt.marker
+        values = {**marker.primary_keys, "first": attempt.first, "final": marker.fingerprint}
+
+        if attempt.merging:
+            sql = _build_postgres_update(self._table, has_copy)
+            if failure := attempt.merging._commit_with(transaction, sql, values):
+                _raise_broken(failure)
+            return
+
         try:
-            if is_partial(first):
-                sql = f"UPDATE {self._table} SET fingerprint = %(final)s {_WHERE} AND fingerprint = %(first)s"
-                values = {"name": marker.name, "key": marker.key, "first": first, "final": marker.fingerprint}
-                count = self._driver.execute(transaction, sql, values)
-                if not marker.is_from_queue:
-                    copy = {"name": marker.other_name, "key": marker.other_key}
-                    self._driver.execute(transaction, sql, values | copy)
+            if not is_partial(attempt.first):
+                is_intact = len(self._read(transaction, marker, is_joined=False)) == 1
+            elif attempt.on_postgres:
+                sql = _build_postgres_update(self._table, has_copy)
+                is_intact = bool(self._driver.query(transaction, sql, values))
             else:
-                count = len(self._read(transaction, marker, is_joined=False))
+                sql = _build_mysql_update(self._table, has_copy)
+                is_intact = self._driver.execute(transaction, sql, values) == 1 + has_copy
         except Exception as error:
-            raise BrokenTransactionError from error
-        if count != 1:
+            _raise_broken(error)
+        if not is_intact:
             raise BrokenTransactionError
+
+
+def _raise_broken(cause: Exception) -> NoReturn:
+    """The division only stops the COMMIT, so its error would mislead the reader."""
+    raise BrokenTransactionError from (None if database_code(cause) == _DIVISION_BY_ZERO else cause)
+
+
+def _build_postgres_insert(table: str, limits_wait: bool, needs_copy: bool) -> str:
+    """The statement returns a row for each inserted one. It inserts the copy only after the marker."""
+    insert = f"INSERT INTO {table} ({_COLUMNS}) SELECT {_MARKER_ROW}"
+    insert = limit_postgres_wait(insert) if limits_wait else f"{insert} ON CONFLICT DO NOTHING RETURNING 1"
+    if not needs_copy:
+        return f"WITH marker AS ({insert}) SELECT 1 FROM marker"
+    return f"""WITH marker AS ({insert}), other AS (
+        INSERT INTO {table} ({_COLUMNS}, comparison_version)
+        SELECT {_COPY_ROW} FROM marker ON CONFLICT DO NOTHING RETURNING 1)
+    SELECT 1 FROM marker UNION ALL SELECT 1 FROM other"""
+
+
+def _build_postgres_update(table: str, has_copy: bool) -> str:
+    """The statement gives the marker and its copy their final fingerprint.
+
+    Without the marker, it divides by zero, which stops a COMMIT that has been sent with it. For one UPDATE of
+    both keys, the planner would scan a young table, and a prepared statement would keep that plan.
+    """
+    update = f"UPDATE {table} SET fingerprint = %(final)s WHERE fingerprint = %(first)s"
+    other = f", other AS ({update} AND {_IS_COPY})" if has_copy else ""
+    return f"WITH marker AS ({update} AND {_IS_MARKER} RETURNING 1){other} SELECT 1 / count(*) FROM marker"
+
+
+def _build_mysql_update(table: str, has_copy: bool) -> str:
+    """A key without a row would lock a gap, and a scan of a small table would lock all rows."""
+    rows = f"({_IS_MARKER} OR {_IS_COPY})" if has_copy else _IS_MARKER
+    return f"""UPDATE {table} FORCE INDEX (PRIMARY) SET fingerprint = %(final)s
+    WHERE {rows} AND fingerprint = %(first)s"""
 
 
 def _check_duplicate(marker: Marker, stored: str | None) -> None:

@@ -1,16 +1,19 @@
 """Events and handlers on psycopg 3's synchronous connections."""
 
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager
-from typing import Any, Unpack, cast
+from contextlib import AbstractContextManager, contextmanager, suppress
+from typing import Any, NoReturn, Unpack, cast
 
-from psycopg import Connection, Cursor, Rollback
-from psycopg.pq import TransactionStatus
+from psycopg import Connection, Cursor, Error, ProgrammingError, Rollback, generators
+from psycopg.adapt import Transformer
+from psycopg.errors import error_from_result
+from psycopg.pq import ExecStatus, TransactionStatus
+from psycopg.pq.abc import PGresult
 from psycopg.rows import tuple_row
 from psycopg.sql import Composable
 
 from . import driver
-from ._driver import Driver, Guard, Rows, Values
+from ._driver import Guard, MergingDriver, Rows, Values
 from ._errors import unsupported
 from ._event import Event, EventOptions, cancel_event, insert_event, insert_events
 from ._inbox import InboxOptions
@@ -59,7 +62,7 @@ class Inbox(driver.Inbox[Connection[Any]]):
         super().__init__(name, _PsycopgDriver(connect), **options)
 
 
-class _PsycopgDriver(Driver[Connection[Any]]):
+class _PsycopgDriver(MergingDriver[Connection[Any]]):
     def __init__(self, connect: Connect) -> None:
         self._connect = connect
 
@@ -70,13 +73,37 @@ class _PsycopgDriver(Driver[Connection[Any]]):
     @contextmanager
     def transaction(self) -> Iterator[Connection[Any]]:
         with self._connect() as connection:
-            _check_type(connection)
-            if connection.info.transaction_status != TransactionStatus.IDLE:
-                raise RuntimeError(
-                    "the inbox cannot commit: `connect` gave a connection that is in a transaction"
-                )
+            _require_no_transaction(connection)
             with connection.transaction():
                 yield connection
+
+    @contextmanager
+    def _lend(self) -> Iterator[Connection[Any]]:
+        with self._connect() as connection:
+            _require_no_transaction(connection)
+            try:
+                with _forbidding_commit(connection):
+                    yield connection
+            except BaseException:
+                with suppress(Error):  # the connection may be closed already
+                    connection.rollback()
+                raise
+
+    def _begin_with(
+        self, transaction: Connection[Any], isolation: str | None, sql: str, values: Values
+    ) -> int:
+        last = _send(transaction, f"{_build_begin(transaction, isolation)}; {sql}", values)[-1]
+        if error := _find_error(transaction, last):
+            raise error
+        return last.ntuples
+
+    def _commit_with(self, transaction: Connection[Any], sql: str, values: Values) -> Exception | None:
+        results = _send(transaction, f"{sql}; COMMIT", values)
+        if failure := _find_error(transaction, results[0]):
+            return failure
+        if error := _find_error(transaction, results[-1]):
+            raise error
+        return None
 
     def execute(self, transaction: Connection[Any], sql: str, values: Values) -> int:
         with Cursor(transaction) as cursor:
@@ -166,6 +193,50 @@ class _GuardedConnection:
 _STATEMENTS = _PsycopgDriver(Connection.connect)
 
 
+def _build_begin(connection: Connection[Any], isolation: str | None) -> str:
+    """The transaction gets the connection's settings, as one of `Connection.transaction` does."""
+    words = ["BEGIN"]
+    if level := isolation or (connection.isolation_level and connection.isolation_level.name):
+        words.append(f"ISOLATION LEVEL {level.replace('_', ' ')}")
+    if connection.read_only is not None:
+        words.append("READ ONLY" if connection.read_only else "READ WRITE")
+    if connection.deferrable is not None:
+        words.append("DEFERRABLE" if connection.deferrable else "NOT DEFERRABLE")
+    return " ".join(words)
+
+
+def _send(connection: Connection[Any], statements: str, values: Values) -> list[PGresult]:
+    """Runs statements in one round trip, until one fails. Such a text takes no parameters, so psycopg quotes.
+
+    A cursor would first send a BEGIN of its own, and pipeline mode takes more CPU time than two round trips.
+    """
+    quote = Transformer(connection).as_literal
+    literals = {name.encode(): quote(value) for name, value in values.items()}
+    with connection.lock:
+        connection.pgconn.send_query(statements.encode() % literals)
+        return list(connection.wait(generators.execute(connection.pgconn)))
+
+
+def _find_error(connection: Connection[Any], result: PGresult) -> Error | None:
+    if result.status in (ExecStatus.COMMAND_OK, ExecStatus.TUPLES_OK):
+        return None
+    return error_from_result(result, connection.info.encoding)
+
+
+@contextmanager
+def _forbidding_commit(connection: Connection[Any]) -> Iterator[None]:
+    """Does what `Connection.transaction` does, because a handler's cursor has the bare connection."""
+
+    def refuse() -> NoReturn:
+        raise ProgrammingError("commit() and rollback() are forbidden in the inbox's transaction")
+
+    vars(connection).update(commit=refuse, rollback=refuse)
+    try:
+        yield
+    finally:
+        del vars(connection)["commit"], vars(connection)["rollback"]
+
+
 def _check_type(connection: object) -> None:
     if not isinstance(connection, Connection):
         raise unsupported(connection, "psycopg 3's synchronous Connection")
@@ -176,3 +247,9 @@ def _require_transaction(connection: Connection[Any]) -> None:
     # Without autocommit, the next statement would begin a transaction that the caller may never commit.
     if connection.info.transaction_status == TransactionStatus.IDLE:
         raise RuntimeError("the connection has no open transaction: use `with connection.transaction()`")
+
+
+def _require_no_transaction(connection: Connection[Any]) -> None:
+    _check_type(connection)
+    if connection.pgconn.transaction_status != TransactionStatus.IDLE:
+        raise RuntimeError("the inbox cannot commit: `connect` gave a connection that is in a transaction")
