@@ -6,7 +6,7 @@ from typing import Any
 from uuid import uuid4
 
 from sqlalchemy import String, create_engine, make_url, text
-from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
+from sqlalchemy.orm import DeclarativeBase, Mapped, MappedAsDataclass, mapped_column
 
 from signatures import sign_push
 
@@ -26,6 +26,13 @@ class Base(DeclarativeBase):
 class Effect(Base):
     __tablename__ = "effect"
     order_id: Mapped[str] = mapped_column(String(32), primary_key=True)
+
+
+class Numbered(MappedAsDataclass, Base):
+    """A payload whose id comes from the flush."""
+
+    __tablename__ = "note"
+    order_id: Mapped[str] = mapped_column(primary_key=True, init=False, insert_default=lambda: uuid4().hex)
 
 
 def rows(sql: str) -> list[Any]:

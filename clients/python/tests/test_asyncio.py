@@ -8,12 +8,13 @@ from functools import wraps
 from typing import Any
 
 import pytest
-from consign_outbox.sqlalchemy_asyncio import AsyncJob, Inbox, emit
-from consign_outbox.testing import deliver_async
+from consign_outbox import Event
+from consign_outbox.sqlalchemy_asyncio import AsyncJob, Inbox, emit, emit_many
+from consign_outbox.testing import assert_emitted, deliver_async
 from sqlalchemy import NullPool, text
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session, async_sessionmaker, create_async_engine
 
-from sales import IS_MYSQL, NOTHING, ONCE, SCHEMA, SECRET, URL, Effect, Sale
+from sales import IS_MYSQL, NOTHING, ONCE, SCHEMA, SECRET, URL, Effect, Numbered, Sale
 
 engine = create_async_engine(
     URL.set(drivername="mysql+aiomysql" if IS_MYSQL else "postgresql+asyncpg"), poolclass=NullPool
@@ -254,3 +255,16 @@ async def test_idle_transaction_is_named_although_the_driver_reports_a_closed_co
         if "into a task" in (await inbox.handle(*Sale().message)).reason:
             return
     pytest.fail("no reason recommends a task")
+
+
+@in_event_loop
+async def test_many_events_are_serialized_after_the_flush() -> None:
+    sale, row = Sale(), Numbered()
+
+    async with AsyncSession(engine) as session:
+        session.add(row)
+        await emit_many(session, [Event(sale.id, row)], schema=SCHEMA)
+
+        assert row.order_id is not None
+        assert await session.run_sync(assert_emitted, sale.id, schema=SCHEMA) == {"order_id": row.order_id}
+        await session.rollback()

@@ -7,8 +7,8 @@ from contextlib import closing, suppress
 from typing import Any
 
 import pytest
-from consign_outbox import Conflict, current_message
-from consign_outbox.sqlalchemy import Inbox, emit
+from consign_outbox import Conflict, Event, current_message
+from consign_outbox.sqlalchemy import Inbox, emit, emit_many
 from consign_outbox.testing import assert_emitted, deliver
 from flask import Flask, current_app
 from flask_sqlalchemy import SQLAlchemy
@@ -16,7 +16,7 @@ from sqlalchemy import Connection, Engine, Update, create_engine, event, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import Session, sessionmaker
 
-from sales import NOTHING, ONCE, SCHEMA, URL, Base, Effect, Sale, engine
+from sales import NOTHING, ONCE, SCHEMA, URL, Base, Effect, Numbered, Sale, engine
 
 Log = pytest.LogCaptureFixture
 
@@ -343,3 +343,31 @@ def test_other_objects_are_refused_by_name() -> None:
                 assert_emitted(other, "Sold")
     with engine.connect() as connected, pytest.raises(TypeError, match="Connection is not supported"):
         inbox_for(bill, connected)
+
+
+def test_many_events_are_serialized_after_the_flush() -> None:
+    sale, row = Sale(), Numbered()
+
+    with Session(engine) as session:
+        session.add(row)
+        emit_many(session, [Event(sale.id, row)], schema=SCHEMA)
+
+        assert row.order_id is not None
+        assert assert_emitted(session, sale.id, schema=SCHEMA) == {"order_id": row.order_id}
+        session.rollback()
+
+
+def test_event_that_is_written_twice_gets_two_ids() -> None:
+    twice = [Event("Sold", {})] * 2
+
+    with Session(engine) as session:
+        assert len(set(emit_many(session, twice, schema=SCHEMA))) == 2
+        session.rollback()
+
+
+@pytest.mark.parametrize(
+    ("payload", "kind"), [({1}, TypeError), ("\ud800", UnicodeEncodeError)], ids=["set", "text"]
+)
+def test_error_of_an_invalid_event_keeps_its_class(payload: object, kind: type[Exception]) -> None:
+    with Session(engine) as session, pytest.raises(kind, match="event 1 of the list"):
+        emit_many(session, [Event("Sold", {}), Event("Sold", payload)], schema=SCHEMA)

@@ -7,12 +7,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, time
 from decimal import Decimal
 from enum import Enum
-from time import time_ns
 from typing import NoReturn, TypedDict, Unpack
-from uuid import UUID, uuid4
+from uuid import UUID
 
 from ._driver import Driver, Transaction, is_postgres
 from ._duration import Duration, seconds_until_due
+from ._event_id import new_event_id
 from ._log import Warnings
 
 try:
@@ -66,7 +66,7 @@ class EventFields(TypedDict, total=False):
     """How long the event waits before it is published, by the database's clock. A number counts seconds.
     With a negative delay, the event is due at once."""
     event_id: str
-    """Default: a version 7 UUID, which is ordered by time."""
+    """Default: a version 7 UUID, which is greater than the earlier ones of this process."""
     headers: Mapping[str, str]
     """Message headers. The current OpenTelemetry span is added, unless you pass `traceparent`."""
     routing_key: str
@@ -79,12 +79,14 @@ class EventOptions(EventFields, total=False):
 
 
 class Event:
-    """An event for `emit_many`. It takes the arguments of `emit`, and is checked and serialized at once."""
+    """An event for `emit_many`, with the arguments of `emit`. `emit_many` checks and serializes it."""
 
-    __slots__ = ("_row",)
+    __slots__ = ("_fields", "_payload", "_type")
 
     def __init__(self, event_type: str, payload: object, **fields: Unpack[EventFields]) -> None:
-        self._row = _build_row(event_type, payload, fields)
+        self._type = event_type
+        self._payload = payload
+        self._fields = fields
 
 
 _Row = dict[str, object]
@@ -103,7 +105,7 @@ def outbox_table(driver: Driver[Transaction], schema: str | None) -> str:
 def encode(payload: object) -> str:
     if isinstance(payload, Json):
         return payload.text
-    return json.dumps(payload, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_convert)
+    return _ENCODER.encode(payload)
 
 
 def _convert(value: object) -> object:
@@ -128,6 +130,10 @@ def _convert(value: object) -> object:
     )
 
 
+# `json.dumps` would build this encoder for each call.
+_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_convert)
+
+
 def insert_event(
     driver: Driver[Transaction],
     transaction: Transaction,
@@ -145,7 +151,17 @@ def insert_events(
     driver: Driver[Transaction], transaction: Transaction, events: Iterable[Event], schema: str | None
 ) -> list[str]:
     """Writes the rows of the events in their order, and returns their ids."""
-    return _insert_rows(driver, transaction, [event._row for event in events], schema)
+    rows = []
+    for position, event in enumerate(events):
+        try:
+            rows.append(_build_row(event._type, event._payload, event._fields))
+        except Exception as error:
+            if type(error) in (TypeError, ValueError):
+                raise type(error)(f"event {position} of the list: {error}") from error
+            # Another class, such as UnicodeEncodeError, builds its own message.
+            error.add_note(f"event {position} of the list")
+            raise
+    return _insert_rows(driver, transaction, rows, schema)
 
 
 def _insert_rows(
@@ -203,17 +219,11 @@ def _now(on_postgres: bool) -> str:
     return "statement_timestamp()" if on_postgres else "NOW(6)"
 
 
-def _new_event_id() -> UUID:
-    """A version 7 UUID (RFC 9562, section 5.7). Its time order keeps primary key writes on few pages."""
-    # After its version, a random UUID has the same layout.
-    return UUID(f"{time_ns() // 1_000_000:012x}7{uuid4().hex[13:]}")
-
-
 def _build_row(event_type: str, payload: object, options: EventFields) -> _Row:
     """Returns the values by column. That of `available_at` is the delay in microseconds."""
     if unknown := options.keys() - EventFields.__optional_keys__:
         raise TypeError(f"emit() got an unexpected keyword argument {min(unknown)!r}")
-    given = {"event_id": _new_event_id(), "event_type": event_type} | {
+    given = {"event_id": new_event_id(), "event_type": event_type} | {
         k: v for k, v in options.items() if v is not None
     }
     row: _Row = {}
