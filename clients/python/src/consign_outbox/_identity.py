@@ -21,6 +21,7 @@ _TEMPLATE = re.compile(rf"[^{{}}]*\{{{_NAME}\}}([^{{}}]+\{{{_NAME}\}})*[^{{}}]*"
 _POINTER = re.compile(r"(/([^/~]|~[01])*)*")
 _BUILT_IN = frozenset({"event_id", "event_type"})
 _ABSENT = object()
+_ESCAPED = re.compile(r'["\\\x00-\x1f]')
 
 
 class _Number(str):
@@ -115,10 +116,6 @@ def fingerprint_of(text: str) -> str:
     return hashlib.sha256(_canonical(_parse(text), depth=-1).encode()).hexdigest()
 
 
-def _parse(text: str) -> object:
-    return json.loads(text, parse_int=_number, parse_float=_number, parse_constant=_number)
-
-
 def _find(value: object, pointer: str) -> object:
     for token in pointer.split("/")[1:]:
         if isinstance(value, list):
@@ -146,6 +143,10 @@ def _number(token: str) -> _Number:
     return _Number(f"{sign}{padded[:shift]}.{padded[shift:]}")
 
 
+# `json.loads` would build this decoder for each call.
+_parse = json.JSONDecoder(parse_int=_number, parse_float=_number, parse_constant=_number).decode
+
+
 def _canonical(value: object, depth: int = 0) -> str:
     if depth > DEPTH_MAX:
         raise Reject(f"the payload is nested deeper than {DEPTH_MAX}")
@@ -153,8 +154,7 @@ def _canonical(value: object, depth: int = 0) -> str:
         case _Number():
             return value
         case str():
-            escaped = re.sub(r'["\\]', r"\\\g<0>", value)
-            return '"' + re.sub(r"[\x00-\x1f]", lambda found: f"\\u{ord(found[0]):04x}", escaped) + '"'
+            return f'"{_ESCAPED.sub(_escape, value)}"'
         case list():
             return "[" + ",".join(_canonical(item, depth + 1) for item in value) + "]"
         case dict():
@@ -162,3 +162,7 @@ def _canonical(value: object, depth: int = 0) -> str:
             return "{" + ",".join(entries) + "}"
         case _:
             return json.dumps(None if value is _ABSENT else value)
+
+
+def _escape(found: re.Match[str]) -> str:
+    return f"\\{found[0]}" if found[0] in '"\\' else f"\\u{ord(found[0]):04x}"

@@ -5,7 +5,7 @@ import re
 import sys
 import weakref
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Any, NoReturn, cast
 
 from sqlalchemy import Connection, CursorResult, Engine, QueuePool, TextClause, event, table, text, update
@@ -16,6 +16,7 @@ from ._driver import Driver, Guard, Rows, Values, is_postgres
 from ._errors import unsupported
 from ._log import log
 from ._scoped import refusing_other_sessions
+from ._watching import watching
 from ._worker.url import Parameters, is_libpq, libpq_url, mysql_url, postgres_url, refuse
 
 _UNCOMMITTED_NAMES_MAX = 10
@@ -90,39 +91,12 @@ class SessionDriver(Driver[Session]):
 
     @contextmanager
     def guard(self, transaction: Session, guard: Guard) -> Iterator[Session]:
-        outermost, connection = transaction.get_nested_transaction(), _connection(transaction)
-
-        def before_commit(session: Session) -> None:
-            if session.get_nested_transaction() is outermost:
-                guard.refuse("Session.commit()")
-
-        def commit(_: Connection) -> None:
-            # After a failed commit, SQLAlchemy returns the connection to the pool without a ROLLBACK.
-            connection.connection.rollback()
-            guard.refuse("Connection.commit()")
-
-        def before_statement(current: Connection, _: object, sql: str, *__: object) -> None:
-            if current is connection:
-                guard.check(sql)
-            else:
-                guard.check_other(str(current.engine.url.database), sql)
-
-        def after_begin(_: Session, __: SessionTransaction, other: Connection) -> None:
-            if not event.contains(other, "before_cursor_execute", before_statement):
-                listen(other, "before_cursor_execute", before_statement)
-
-        def listen(target: object, name: str, listener: Callable[..., None]) -> None:
-            event.listen(target, name, listener)
-            listeners.callback(event.remove, target, name, listener)
-
-        with ExitStack() as listeners:
-            listen(connection, "commit", commit)
-            listen(connection, "before_cursor_execute", before_statement)
-            listen(connection, "after_cursor_execute", lambda *_: guard._begin_idle())
-            listen(transaction, "before_commit", before_commit)
-            listen(transaction, "after_begin", after_begin)
-            if self.registered:
-                listeners.enter_context(refusing_other_sessions(transaction, self.registered, guard))
+        with (
+            watching(transaction, _connection(transaction), guard),
+            refusing_other_sessions(transaction, self.registered, guard)
+            if self.registered
+            else nullcontext(),
+        ):
             guard._begin_idle()
             yield transaction
             if not guard.refusal:
@@ -231,12 +205,11 @@ def _registered(sessions: scoped_session[Session]) -> Session | None:
 def _disable(session: Session) -> None:
     """A closed session would begin a new transaction for a task or thread that the handler left running."""
 
-    def refuse(*_: object) -> NoReturn:
+    def refuse(*_: object, **__: object) -> NoReturn:
         raise RuntimeError("the handler's transaction has ended: finish all work before the handler returns")
 
     session.autobegin = False
-    for name in ("do_orm_execute", "before_flush", "before_commit"):
-        event.listen(session, name, refuse)
+    vars(session)["get_bind"] = refuse  # each statement and each flush calls this
 
 
 def expect_commit(db: Session | Connection, what: str) -> None:
