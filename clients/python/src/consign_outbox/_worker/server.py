@@ -72,11 +72,20 @@ class Server:
     def close(self) -> None:
         """Takes no further request. Running handlers go on."""
         self._is_closed = True
+        with suppress(OSError):  # this only wakes the acceptor before its next poll
+            socket.create_connection(self._listener.getsockname(), _POLL_SECONDS).close()
         self._acceptor.join()
         self._listener.close()
         with self._lock:
             for connection in self._threads:
                 _disconnect(connection)
+
+    def wait_for_a_handler(self, seconds: float) -> None:
+        """After `close`, waits up to this long for one of the remaining threads to end."""
+        with self._lock:
+            thread = next(iter(self._threads.values()), None)
+        if thread:
+            thread.join(seconds)
 
     def close_in_fork(self) -> None:
         """Closes a forked process's copies of the sockets. That process has no other thread."""
@@ -88,7 +97,7 @@ class Server:
             selector.register(self._listener, selectors.EVENT_READ)
             while not self._is_closed:
                 try:
-                    if selector.select(_POLL_SECONDS):
+                    if selector.select(_POLL_SECONDS) and not self._is_closed:
                         self._start_thread(self._listener.accept()[0])
                 except (BlockingIOError, ConnectionError):
                     pass  # the client has given up

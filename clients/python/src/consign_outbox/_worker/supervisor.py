@@ -144,10 +144,9 @@ class Supervisor:
 
     def _run_command(self, consign: Consign) -> None:
         child = consign.start_attached(self._invocation.command)
-        while child.poll() is None:
+        for _ in _poll_until_exit(child):
             if self._signals:
                 child.send_signal(self._signals.pop())
-            time.sleep(_POLL_SECONDS)
         _check_exit(self._invocation.command[0], child.returncode)
 
     def _run_worker(self, consign: Consign, finds_probe: FindsProbe | None, thread_scope: Scope) -> None:
@@ -198,7 +197,7 @@ class Supervisor:
         assert child.stdin
         is_draining = False
         try:
-            while child.poll() is None:
+            for _ in _poll_until_exit(child):
                 if len(self._signals) > 1:
                     raise WorkerError(
                         "stopped at once by a second signal: unfinished events will be delivered again",
@@ -208,7 +207,6 @@ class Supervisor:
                     is_draining = True
                     with suppress(OSError):  # the child has just exited
                         child.stdin.write(b"\n")
-                time.sleep(_POLL_SECONDS)
         finally:
             child.kill()
             child.wait()
@@ -226,7 +224,7 @@ class Supervisor:
                     "the worker stops with handlers still running: their events will be delivered again"
                 )
                 return
-            time.sleep(_POLL_SECONDS / 5)
+            server.wait_for_a_handler(_POLL_SECONDS)
 
     def _restore_signals(self) -> None:
         for number, handler in self._former_handlers.items():
@@ -241,6 +239,15 @@ class Supervisor:
             self._server.close_in_fork()
         if self._child and self._child.stdin:
             self._child.stdin.close()
+
+
+def _poll_until_exit(child: subprocess.Popen[bytes]) -> Iterator[None]:
+    """Yields at each poll, and ends as soon as the child does. `Popen.wait` with a timeout would be late."""
+    waiter = threading.Thread(target=child.wait, name="consign-child", daemon=True)
+    waiter.start()
+    while child.returncode is None:
+        yield
+        waiter.join(_POLL_SECONDS)
 
 
 def _require_handlers(handlers: Mapping[str, Registration], invocation: Invocation) -> None:
