@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -36,8 +37,6 @@ type Key struct {
 var (
 	keyTemplate = regexp.MustCompile(`^[^{}]*\{[A-Za-z_]\w*\}([^{}]+\{[A-Za-z_]\w*\})*[^{}]*$`)
 	jsonPointer = regexp.MustCompile(`^(/([^/~]|~[01])*)*$`)
-	// An escape in a JSON string. The group is a lone surrogate, which encoding/json would silently replace.
-	jsonEscape = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]..|(\\ud[89a-f])|\\.`)
 )
 
 func (k Key) validate() error {
@@ -120,13 +119,41 @@ func (k Key) identify(message Message) (id identity, err error) {
 func parse(body []byte) (value any, canonical []byte, err error) {
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.UseNumber()
-	isLone := func(match [][]byte) bool { return match[1] != nil }
-	if !utf8.Valid(body) || !json.Valid(body) || decoder.Decode(&value) != nil ||
-		slices.ContainsFunc(jsonEscape.FindAllSubmatch(body, -1), isLone) {
+	if !utf8.Valid(body) || !json.Valid(body) || decoder.Decode(&value) != nil || hasLoneSurrogate(body) {
 		return nil, nil, Rejectf("the payload is not valid JSON in UTF-8")
 	}
 	canonical, err = appendCanonical(nil, value, 0)
 	return value, canonical, err
+}
+
+// hasLoneSurrogate reports whether valid JSON has half of a surrogate pair, which encoding/json silently replaces.
+func hasLoneSurrogate(text []byte) bool {
+	for {
+		start := bytes.IndexByte(text, '\\')
+		if start < 0 {
+			return false
+		}
+		text = text[start:]
+
+		first := escapedUnit(text)
+		switch {
+		case !utf16.IsSurrogate(first):
+			text = text[2:] // the second byte can be a backslash too
+		case utf16.DecodeRune(first, escapedUnit(text[6:])) == utf8.RuneError:
+			return true
+		default:
+			text = text[12:]
+		}
+	}
+}
+
+// escapedUnit returns the number of the escape \uXXXX at the start of the text, or 0.
+func escapedUnit(text []byte) rune {
+	if !bytes.HasPrefix(text, []byte(`\u`)) {
+		return 0
+	}
+	unit, _ := strconv.ParseUint(string(text[2:6]), 16, 16)
+	return rune(unit)
 }
 
 const (

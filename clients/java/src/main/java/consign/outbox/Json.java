@@ -1,7 +1,6 @@
 package consign.outbox;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static java.util.stream.Collectors.joining;
 
 import java.math.BigDecimal;
 import java.security.MessageDigest;
@@ -89,20 +88,9 @@ final class Json {
     }
 
     static String canonical(Object value, int depth) {
-        if (depth > DEPTH_MAX) {
-            throw new RejectException("the payload is nested deeper than " + DEPTH_MAX);
-        } else if (value instanceof BigDecimal number) {
-            return plain(number);
-        } else if (value instanceof String text) {
-            return quote(text);
-        } else if (value instanceof List<?> array) {
-            return array.stream().map(item -> canonical(item, depth + 1)).collect(joining(",", "[", "]"));
-        } else if (value instanceof Map<?, ?> object) {
-            return object.keySet().stream().map(String.class::cast).sorted(BY_BYTES)
-                .map(name -> quote(name) + ":" + canonical(object.get(name), depth + 1))
-                .collect(joining(",", "{", "}"));
-        }
-        return String.valueOf(value);
+        var out = new StringBuilder();
+        appendCanonical(out, value, depth);
+        return out.toString();
     }
 
     static String sha256(String text) {
@@ -138,6 +126,34 @@ final class Json {
         };
     }
 
+    private static void appendCanonical(StringBuilder out, Object value, int depth) {
+        if (depth > DEPTH_MAX) {
+            throw new RejectException("the payload is nested deeper than " + DEPTH_MAX);
+        } else if (value instanceof BigDecimal number) {
+            out.append(plain(number));
+        } else if (value instanceof String text) {
+            appendQuoted(out, text);
+        } else if (value instanceof List<?> array) {
+            out.append('[');
+            for (int index = 0; index < array.size(); index++) {
+                appendCanonical(out.append(index == 0 ? "" : ","), array.get(index), depth + 1);
+            }
+            out.append(']');
+        } else if (value instanceof Map<?, ?> object) {
+            String[] names = object.keySet().toArray(new String[0]);
+            Arrays.sort(names, BY_BYTES);
+
+            out.append('{');
+            for (int index = 0; index < names.length; index++) {
+                appendQuoted(out.append(index == 0 ? "" : ","), names[index]);
+                appendCanonical(out.append(':'), object.get(names[index]), depth + 1);
+            }
+            out.append('}');
+        } else {
+            out.append(value);
+        }
+    }
+
     private static String plain(BigDecimal written) {
         BigDecimal number;
         try {
@@ -151,17 +167,22 @@ final class Json {
         return number.toPlainString();
     }
 
-    private static String quote(String text) {
-        var quoted = new StringBuilder("\"");
-        text.codePoints().forEach(point -> {
-            if (Character.getType(point) == Character.SURROGATE) {
+    private static void appendQuoted(StringBuilder out, String text) {
+        out.append('"');
+        for (int index = 0; index < text.length();) {
+            int point = text.codePointAt(index);
+            index += Character.charCount(point);
+
+            if (point >= Character.MIN_SURROGATE && point <= Character.MAX_SURROGATE) {
                 throw new RejectException(INVALID);
             } else if (point < ' ') {
-                quoted.append("\\u").append(HexFormat.of().toHexDigits((char) point));
+                out.append("\\u").append(HexFormat.of().toHexDigits((char) point));
+            } else if (point == '"' || point == '\\') {
+                out.append('\\').append((char) point);
             } else {
-                quoted.append(point == '"' || point == '\\' ? "\\" : "").appendCodePoint(point);
+                out.appendCodePoint(point);
             }
-        });
-        return quoted.append('"').toString();
+        }
+        out.append('"');
     }
 }
