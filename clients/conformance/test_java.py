@@ -46,6 +46,54 @@ def test_handler_that_never_uses_its_connection_is_reported_once_unless_declared
         assert len(service.warnings("never used", service.name)) == expected
 
 
+def record_handle(service: Service) -> list[bytes]:
+    """Returns the round trips of a new message, after the inbox has checked its privileges."""
+    assert service.handle(Order()) == "ack applied"
+    with service.link.recording() as round_trips:
+        assert service.handle(Order()) == "ack applied"
+    return round_trips
+
+
+@pytest.mark.only(library="jdbc", database="postgres")
+def test_connection_that_arrives_without_auto_commit_is_committed_through_jdbc(service: Service) -> None:
+    def commits_with_update() -> bool:
+        (commit,) = (request for request in record_handle(service) if b"COMMIT" in request)
+        return b"UPDATE" in commit
+
+    assert commits_with_update()
+    service.create(without_auto_commit=True)
+    assert not commits_with_update()
+
+
+@pytest.mark.only(library="jdbc", database="postgres")
+def test_isolation_level_leaves_the_session_unchanged(service: Service) -> None:
+    service.create(isolation="serializable")
+
+    requests = b"".join(record_handle(service))
+
+    assert b"SERIALIZABLE" in requests
+    assert b"SET SESSION" not in requests
+
+
+@pytest.mark.only(database="postgres")
+def test_failed_commit_is_not_blamed_on_the_handlers_transaction_control(service: Service) -> None:
+    order = Order("INSERT INTO seat VALUES (1), (1)")
+
+    error = service.ask("once", key=order.key, payload=order, join=False)["error"]
+
+    assert ("seat_id_key" in error, "ended inside the handler" in error) == (True, False)
+    assert service.stored(order) == NOTHING
+
+
+def test_probe_after_a_failure_commits_no_marker(service: Service) -> None:
+    with service.link.recording() as round_trips:
+        assert service.handle(Order(then="fail")) == "retry failed"
+
+    probes = f"SELECT 1 FROM {service.prefix}consumed_operation WHERE business_key LIKE 'probe:%'"
+    assert b"probe:" in b"".join(round_trips)
+    assert service.database.rows(probes) == []
+
+
 def test_string_payload_that_is_json_is_reported_once(service: Service) -> None:
     order = Order()
 

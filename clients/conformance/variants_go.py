@@ -38,9 +38,15 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
     return ["./conformance", variant.library], database_url(url)
 
 
+# These libraries send BEGIN and COMMIT by themselves. MySQL's driver also prepares each statement with values,
+# unless the address has `interpolateParams=true`.
+TRIPS = {"postgres": 5, "mysql": 12}
+# GORM prepares the handler's statement, whose text is new each time.
+PREPARED_TRIPS = {"postgres": 7, "mysql": 14}
+
 VARIANTS = [
-    Variant("go", "sql", ("handler",), PROGRAM, launch, guarded=False),
-    Variant("go", "pgx", ("handler",), PROGRAM, launch, ("postgres",), full=True),
-    Variant("go", "gorm", ("handler",), GORM_PROGRAM, launch, full=True),
-    Variant("go", "gorm-prepared", ("handler",), GORM_PROGRAM, launch, full=True),
+    Variant("go", "sql", ("handler",), PROGRAM, launch, guarded=False, round_trips=TRIPS),
+    Variant("go", "pgx", ("handler",), PROGRAM, launch, ("postgres",), full=True, round_trips=TRIPS),
+    Variant("go", "gorm", ("handler",), GORM_PROGRAM, launch, full=True, round_trips=TRIPS),
+    Variant("go", "gorm-prepared", ("handler",), GORM_PROGRAM, launch, full=True, round_trips=PREPARED_TRIPS),
 ]

@@ -38,7 +38,9 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
     return ["java", *JVM, "-cp", classpath, "conformance.Program", variant.library], jdbc_url(url)
 
 
+# Spring's transaction manager sends its own COMMIT. On MySQL, auto-commit is switched off and on, and the
+# driver asks before the handler's statement whether the session is read-only.
 VARIANTS = [
-    Variant("java", "jdbc", ("servlet",), PROGRAM, launch),
-    Variant("java", "spring", ("mvc",), PROGRAM, launch, full=True),
+    Variant("java", "jdbc", ("servlet",), PROGRAM, launch, round_trips={"postgres": 3, "mysql": 11}),
+    Variant("java", "spring", ("mvc",), PROGRAM, launch, full=True, round_trips={"postgres": 4, "mysql": 11}),
 ]

@@ -6,6 +6,7 @@ package consign
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"unicode/utf8"
 )
@@ -13,8 +14,17 @@ import (
 const (
 	pushedSuffix = ":pushed"
 
-	intoCopy = `INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint, comparison_version)
-		VALUES (?, ?, ?, ?, 0)`
+	intoCopy = "INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint, comparison_version)"
+	// IGNORE hides only a duplicate, because the table has just accepted these values.
+	mysqlInsertCopy = "INSERT IGNORE " + intoCopy + " VALUES (?, ?, ?, ?, 0)"
+	// %s is the marker's INSERT. If the marker exists, the result has no row, and otherwise the number of new copies.
+	// The copy reads the marker's RETURNING, so it waits with the lock timeout that RETURNING has restored.
+	postgresInsertBoth = `WITH marker AS (%s),
+		copied AS (INSERT ` + intoCopy + `
+			SELECT ?, ?, ?, ?, 0 FROM marker ON CONFLICT DO NOTHING RETURNING 1)
+		SELECT CAST((SELECT count(*) FROM copied) AS text) FROM marker`
+	// Extends updateMarker. Both sides name a whole primary key, so MySQL locks no gap.
+	orCopy = " OR consumer_name = ? AND business_key = ? AND fingerprint = ?"
 	// consign's own markers and copies have a version, and prove no effect by themselves.
 	selectOther = selectMarker + " AND comparison_version IS NULL"
 )
@@ -35,26 +45,37 @@ func (op *operation[Tx]) otherKey() string {
 	return key
 }
 
-// insertCopy waits for a transaction that is inserting under the other name. If that name has a marker, it sets
-// op.other.
-func (in *Inbox[Tx]) insertCopy(ctx context.Context, op *operation[Tx], tx Tx, fingerprint string, lock bool) error {
-	// IGNORE hides only a duplicate, because the table has just accepted these values.
-	insert := "INSERT IGNORE " + intoCopy
-	if in.store.dialect == Postgres {
-		insert = "INSERT " + intoCopy + " ON CONFLICT DO NOTHING"
-	}
-	insert = in.store.render(insert)
-	args := []any{op.otherName(), op.otherKey(), nullIfEmpty(op.messageID), nullIfEmpty(fingerprint)}
+// insertMarkerAndCopy also waits for a transaction that is inserting under the other name. If that name has a
+// marker, it sets op.other.
+func (in *Inbox[Tx]) insertMarkerAndCopy(
+	ctx context.Context, op *operation[Tx], tx Tx, fingerprint string, lock bool,
+) error {
+	copyValues := []any{op.otherName(), op.otherKey(), nullIfEmpty(op.messageID), nullIfEmpty(fingerprint)}
 
-	var rows int64
-	var err error
-	if driver, counts := in.store.driver.(CountingDriver[Tx]); counts {
-		rows, err = driver.ExecCount(ctx, tx, insert, args...)
-	} else {
-		err = in.store.driver.Exec(ctx, tx, insert, args...)
+	if in.store.dialect == Postgres {
+		insert := fmt.Sprintf(postgresInsertBoth, op.postgresInsert())
+		copies, err := in.insertReturning(ctx, op, tx, insert, append(op.markerValues(fingerprint), copyValues...))
+		if op.copied = copies == "1"; err != nil || op.copied {
+			return err
+		}
+		return in.readOther(ctx, op, tx, lock)
 	}
-	if err != nil || rows == 1 {
+
+	if err := in.insertMarker(ctx, op, tx, fingerprint); err != nil {
 		return err
+	}
+
+	insert := in.store.render(mysqlInsertCopy)
+	if driver, counts := in.store.driver.(CountingDriver[Tx]); counts {
+		copies, err := driver.ExecCount(ctx, tx, insert, copyValues...)
+		if op.copied = copies == 1; err != nil || op.copied {
+			return err
+		}
+	} else {
+		op.copied = true
+		if err := in.store.driver.Exec(ctx, tx, insert, copyValues...); err != nil {
+			return err
+		}
 	}
 	return in.readOther(ctx, op, tx, lock)
 }
@@ -66,9 +87,4 @@ func (in *Inbox[Tx]) readOther(ctx context.Context, op *operation[Tx], tx Tx, lo
 	}
 	op.other, err = in.store.driver.Strings(ctx, tx, in.store.render(query), op.otherName(), op.otherKey())
 	return err
-}
-
-func (in *Inbox[Tx]) finishCopy(ctx context.Context, op *operation[Tx], tx Tx, initial string) error {
-	args := []any{nullIfEmpty(op.fingerprint), op.otherName(), op.otherKey(), initial}
-	return in.store.driver.Exec(ctx, tx, in.store.render(updateMarker), args...)
 }

@@ -37,17 +37,9 @@ var (
 	lockTimeoutCodes = []string{"55P03", "1205"}
 )
 
-// insertPushedMarker is insertMarker with the limit.
-func (in *Inbox[Tx]) insertPushedMarker(ctx context.Context, op *operation[Tx], tx Tx, fingerprint string) (err error) {
-	if in.store.dialect == Postgres {
-		err = in.insertReturning(ctx, tx, limitedPostgresInsert, op.markerValues(fingerprint))
-	} else {
-		op.sessionChanged.Lock()
-		defer op.sessionChanged.Unlock()
-		err = in.store.limitMySQLWait(ctx, tx, func() error { return in.insertMarker(ctx, op, tx, fingerprint) })
-	}
-
-	if slices.Contains(lockTimeoutCodes, databaseCode(err)) {
+// explainLockTimeout recognizes the error of a push's INSERT that has reached the limit.
+func (op *operation[Tx]) explainLockTimeout(err error) error {
+	if op.pushed && slices.Contains(lockTimeoutCodes, databaseCode(err)) {
 		return fmt.Errorf("%w: %w", errMarkerLocked, err)
 	}
 	return err

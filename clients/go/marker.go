@@ -24,6 +24,8 @@ const (
 		WHERE consumer_name = ? AND business_key = ?`
 	updateMarker = `UPDATE @consumed_operation SET fingerprint = ?
 		WHERE consumer_name = ? AND business_key = ? AND fingerprint = ?`
+
+	postgresInsert = insertMarker + " ON CONFLICT (consumer_name, business_key) DO NOTHING RETURNING business_key"
 )
 
 var (
@@ -49,6 +51,7 @@ type operation[Tx any] struct {
 	ownID     string   // the event's own id, from which the id of a direct push can differ
 	outbox    string   // the name in the header consign-outbox
 	other     []string // the fingerprint of the marker under the other name, if there is one
+	copied    bool     // the attempt has inserted a copy, or may have, if the driver counts no rows
 
 	started  bool // run was called
 	returned bool // run returned nil
@@ -132,18 +135,16 @@ func (in *Inbox[Tx]) attempt(ctx context.Context, op *operation[Tx], tx Tx, b bo
 	if !canUpdate {
 		initial = op.fingerprint
 	}
-	insert := in.insertMarker
-	if op.pushed {
-		insert = in.insertPushedMarker
+	var err error
+	if op.fromQueue {
+		err = in.insertMarker(ctx, op, tx, initial)
+	} else {
+		err = in.insertMarkerAndCopy(ctx, op, tx, initial, canUpdate || b.joined)
 	}
-	if err := insert(ctx, op, tx, initial); err != nil {
+	if err != nil {
 		return err
 	}
-	if !op.fromQueue {
-		if err := in.insertCopy(ctx, op, tx, initial, canUpdate || b.joined); err != nil {
-			return err
-		}
-	}
+
 	if len(op.other) > 0 {
 		if _, err := op.compare(op.other[0]); err != nil {
 			return err
@@ -153,7 +154,7 @@ func (in *Inbox[Tx]) attempt(ctx context.Context, op *operation[Tx], tx Tx, b bo
 	}
 
 	op.started = true
-	err := catch(func() (err error) {
+	err = catch(func() (err error) {
 		op.unused, err = in.store.lend(ctx, tx, b.options, func(ctx context.Context, tx Tx) error {
 			err := op.run(ctx, tx)
 			op.returned = err == nil
@@ -164,35 +165,52 @@ func (in *Inbox[Tx]) attempt(ctx context.Context, op *operation[Tx], tx Tx, b bo
 	if err == nil {
 		err = in.finishMarker(ctx, op, tx, initial, canUpdate)
 	}
-	if err == nil && canUpdate && !op.fromQueue {
-		err = in.finishCopy(ctx, op, tx, initial)
-	}
 	// After a rollback inside the handler, the connection commits each statement by itself. This INSERT then
 	// has the same fate as the handler's later statements, and in any other case it fails or is rolled back.
 	// On MySQL, it must not follow a handler's error, because an ordinary deadlock also ends the transaction.
 	if err != nil && (in.store.dialect == Postgres || errors.Is(err, errMarkerGone) ||
 		op.returned && errors.Is(err, errEnded)) {
-		_ = insert(ctx, op, tx, provisional)
+		_ = in.insertMarker(ctx, op, tx, provisional)
 	}
 	return err
 }
 
 func (in *Inbox[Tx]) insertMarker(ctx context.Context, op *operation[Tx], tx Tx, fingerprint string) error {
 	args := op.markerValues(fingerprint)
-	if in.store.dialect != Postgres {
-		return in.store.driver.Exec(ctx, tx, in.store.render(insertMarker), args...)
+	if in.store.dialect == Postgres {
+		_, err := in.insertReturning(ctx, op, tx, op.postgresInsert(), args)
+		return err
 	}
-	const insert = insertMarker + " ON CONFLICT (consumer_name, business_key) DO NOTHING RETURNING business_key"
-	return in.insertReturning(ctx, tx, insert, args)
+
+	insert := func() error { return in.store.driver.Exec(ctx, tx, in.store.render(insertMarker), args...) }
+	if !op.pushed {
+		return insert()
+	}
+	op.sessionChanged.Lock()
+	defer op.sessionChanged.Unlock()
+	return op.explainLockTimeout(in.store.limitMySQLWait(ctx, tx, insert))
 }
 
-// insertReturning runs an INSERT that returns a row unless the marker exists.
-func (in *Inbox[Tx]) insertReturning(ctx context.Context, tx Tx, insert string, args []any) error {
-	inserted, err := in.store.driver.Strings(ctx, tx, in.store.render(insert), args...)
-	if err == nil && len(inserted) == 0 {
-		return errMarkerExists
+// postgresInsert returns the INSERT of the marker, which returns a row unless the marker exists.
+func (op *operation[Tx]) postgresInsert() string {
+	if op.pushed {
+		return limitedPostgresInsert
 	}
-	return err
+	return postgresInsert
+}
+
+// insertReturning runs a statement that returns one value unless the marker exists.
+func (in *Inbox[Tx]) insertReturning(
+	ctx context.Context, op *operation[Tx], tx Tx, insert string, args []any,
+) (string, error) {
+	rows, err := in.store.driver.Strings(ctx, tx, in.store.render(insert), args...)
+	if err != nil {
+		return "", op.explainLockTimeout(err)
+	}
+	if len(rows) == 0 {
+		return "", errMarkerExists
+	}
+	return rows[0], nil
 }
 
 func (in *Inbox[Tx]) readMarker(ctx context.Context, op *operation[Tx], tx Tx, latest bool) ([]string, error) {
@@ -206,21 +224,17 @@ func (in *Inbox[Tx]) readMarker(ctx context.Context, op *operation[Tx], tx Tx, l
 // finishMarker checks that the transaction still has the attempt's marker, and writes the final fingerprint.
 // COMMIT alone proves nothing: after an error that the handler hid, it can succeed and store nothing.
 func (in *Inbox[Tx]) finishMarker(ctx context.Context, op *operation[Tx], tx Tx, initial string, canUpdate bool) error {
-	update, args := in.store.render(updateMarker), []any{nullIfEmpty(op.fingerprint), op.consumer, op.key, initial}
 	var found bool
 	var err error
-	if driver, counts := in.store.driver.(CountingDriver[Tx]); counts && canUpdate {
-		var rows int64
-		rows, err = driver.ExecCount(ctx, tx, update, args...)
-		found = rows == 1
-	} else {
-		var fingerprints []string
-		fingerprints, err = in.readMarker(ctx, op, tx, false)
-		found = slices.Contains(fingerprints, initial)
-		if err == nil && found && canUpdate {
-			err = in.store.driver.Exec(ctx, tx, update, args...)
-		}
+	switch {
+	case !canUpdate:
+		found, err = in.hasMarker(ctx, op, tx, initial)
+	case in.store.dialect == Postgres:
+		found, err = in.finishOnPostgres(ctx, op, tx, initial)
+	default:
+		found, err = in.finishOnMySQL(ctx, op, tx, initial)
 	}
+
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot finish the marker; check that the handler does not commit, roll back or hide "+
@@ -229,6 +243,43 @@ func (in *Inbox[Tx]) finishMarker(ctx context.Context, op *operation[Tx], tx Tx,
 		return errMarkerGone
 	}
 	return nil
+}
+
+func (in *Inbox[Tx]) hasMarker(ctx context.Context, op *operation[Tx], tx Tx, fingerprint string) (bool, error) {
+	fingerprints, err := in.readMarker(ctx, op, tx, false)
+	return slices.Contains(fingerprints, fingerprint), err
+}
+
+func (in *Inbox[Tx]) finishOnPostgres(ctx context.Context, op *operation[Tx], tx Tx, initial string) (bool, error) {
+	final := nullIfEmpty(op.fingerprint)
+	update, args := updateMarker+" RETURNING business_key", []any{final, op.consumer, op.key, initial}
+	if op.copied {
+		// For one UPDATE with OR, the planner would scan a young table, and a prepared statement would keep that plan.
+		update = "WITH copied AS (" + updateMarker + ") " + update
+		args = append([]any{final, op.otherName(), op.otherKey(), initial}, args...)
+	}
+
+	rows, err := in.store.driver.Strings(ctx, tx, in.store.render(update), args...)
+	return len(rows) == 1, err
+}
+
+func (in *Inbox[Tx]) finishOnMySQL(ctx context.Context, op *operation[Tx], tx Tx, initial string) (bool, error) {
+	update, expected := updateMarker, int64(1)
+	args := []any{nullIfEmpty(op.fingerprint), op.consumer, op.key, initial}
+	if op.copied {
+		update, expected = updateMarker+orCopy, 2
+		args = append(args, op.otherName(), op.otherKey(), initial)
+	}
+	update = in.store.render(update)
+
+	if driver, counts := in.store.driver.(CountingDriver[Tx]); counts {
+		rows, err := driver.ExecCount(ctx, tx, update, args...)
+		return rows == expected, err
+	}
+	if found, err := in.hasMarker(ctx, op, tx, initial); !found || err != nil {
+		return false, err
+	}
+	return true, in.store.driver.Exec(ctx, tx, update, args...)
 }
 
 // canUpdate reports whether the account may update markers. It asks the database until it has an answer.

@@ -38,7 +38,7 @@ type OptionsDriver[Tx any] interface {
 	TransactWith(ctx context.Context, options sql.TxOptions, work func(Tx) error) error
 }
 
-// CountingDriver is an optional part of a [Driver]. It saves one query for each message.
+// CountingDriver is an optional part of a [Driver]. On MySQL, it saves two queries for each message.
 type CountingDriver[Tx any] interface {
 	// ExecCount is Exec that also returns the number of affected rows.
 	ExecCount(ctx context.Context, tx Tx, query string, args ...any) (int64, error)
@@ -100,7 +100,7 @@ func NewDriverStore[Tx any](driver Driver[Tx], dialect Dialect, opts ...Option) 
 	return store
 }
 
-// render replaces the @ before the table with the schema, and each ? with the dialect's placeholder.
+// render replaces the @ before each table with the schema, and each ? with the dialect's placeholder.
 func (s *Store[Tx]) render(query string) string {
 	if s.dialect == Postgres {
 		parts := strings.Split(query, "?")
@@ -109,7 +109,7 @@ func (s *Store[Tx]) render(query string) string {
 		}
 		query = strings.Join(parts, "")
 	}
-	return strings.Replace(query, "@", s.prefix, 1)
+	return strings.ReplaceAll(query, "@", s.prefix)
 }
 
 type sqlDriver struct{ db *sql.DB }

@@ -33,7 +33,7 @@ func (d *ownDriver) Strings(ctx context.Context, tx *sql.Tx, query string, args 
 	if d.deniesUpdates && strings.HasPrefix(query, "UPDATE") {
 		return nil, errors.New("denied")
 	}
-	if d.deadlocks && strings.HasPrefix(query, "INSERT") {
+	if d.deadlocks && strings.Contains(query, "INSERT") {
 		program.Must(tx.ExecContext(ctx, "ROLLBACK"))
 		return nil, errors.New("deadlock")
 	}

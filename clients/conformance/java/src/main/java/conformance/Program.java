@@ -26,6 +26,7 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.lang.reflect.Proxy;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
@@ -161,6 +162,9 @@ public final class Program {
         String schema = text(request, "schema");
         var store = library.createStore(new Store.Options(schema.isEmpty() ? null : schema, JSON));
         var options = InboxOptions.DEFAULT;
+        if (request.has("without_auto_commit")) {
+            store = new Store(withoutAutoCommit(dataSource), new Store.Options(schema, JSON));
+        }
         if (request.has("isolation")) {
             store = store.withIsolation(Connection.TRANSACTION_SERIALIZABLE);
         }
@@ -181,6 +185,17 @@ public final class Program {
         }
         var created = new Inbox(text(request, "name"), store, options);
         return request.has("around") ? created.around(Program::around) : created;
+    }
+
+    private static DataSource withoutAutoCommit(DataSource pool) {
+        return (DataSource) Proxy.newProxyInstance(Program.class.getClassLoader(), new Class<?>[] {DataSource.class},
+            (proxy, method, arguments) -> {
+                Object result = method.invoke(pool, arguments);
+                if (result instanceof Connection connection) {
+                    connection.setAutoCommit(false);
+                }
+                return result;
+            });
     }
 
     private static void around(Message message, Runnable attempt) {

@@ -3,6 +3,9 @@ package consign.outbox;
 import java.security.SecureRandom;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Set;
@@ -28,14 +31,27 @@ final class Markers {
         "INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint) VALUES (?, ?, ?, ?)";
     private static final String SELECT =
         "SELECT fingerprint FROM @consumed_operation WHERE consumer_name = ? AND business_key = ?";
-    private static final String INTO_COPY = """
-        INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint, comparison_version)
-        VALUES (?, ?, ?, ?, 0)""";
+    private static final String POSTGRES_INSERT = INSERT + " ON CONFLICT DO NOTHING RETURNING 1";
+    private static final String INTO_COPY =
+        "INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint, comparison_version)";
+    // Follows the marker's INSERT. If the marker exists, the result has no row, and otherwise the number of new copies.
+    // The copy reads the marker's RETURNING, so it waits with the lock timeout that RETURNING has restored.
+    private static final String POSTGRES_COPY = """
+        copied AS (INSERT %s SELECT ?, ?, ?, ?, 0 FROM marker ON CONFLICT DO NOTHING RETURNING 1)
+        SELECT (SELECT count(*) FROM copied) FROM marker""".formatted(INTO_COPY);
     // consign's own markers and copies have a version, and prove no effect by themselves.
     private static final String SELECT_OTHER = SELECT + " AND comparison_version IS NULL";
     private static final String FINISH = """
         UPDATE @consumed_operation SET fingerprint = ?
         WHERE consumer_name = ? AND business_key = ? AND fingerprint = ?""";
+    // Extends FINISH. Both sides name a whole primary key, so MySQL locks no gap. PostgreSQL would scan a young table
+    // for this condition, and a prepared statement would keep that plan.
+    private static final String OR_COPY = " OR consumer_name = ? AND business_key = ? AND fingerprint = ?";
+    private static final String MARKER_GONE = "consign: the marker of this attempt is gone";
+    // Without the marker, the cast fails, and PostgreSQL skips a COMMIT that was sent with the statement.
+    private static final String REQUIRE_MARKER =
+        " SELECT CAST(COALESCE((SELECT '1' FROM marker), '" + MARKER_GONE + "') AS integer)";
+    private static final String IN_FAILED_TRANSACTION = "25P02";
     // The constant condition keeps MySQL from locking a gap.
     private static final String UPDATE_NOTHING = "UPDATE @consumed_operation SET fingerprint = NULL WHERE 1 = 0";
 
@@ -58,6 +74,12 @@ final class Markers {
     /** The state of a message's marker after a failed attempt. */
     enum Found { NONE, PROVISIONAL, FINAL }
 
+    /** Whose transaction an attempt runs in. Only an own transaction commits right after the attempt. */
+    private enum Scope { OWN, JOINED, PROBE }
+
+    /** {@code existing} has the fingerprint of the marker that prevented the INSERT, or else is empty. */
+    private record Insertion(List<String> existing, boolean hasCopy) {}
+
     interface Effect {
         void run() throws Exception;
     }
@@ -72,29 +94,35 @@ final class Markers {
         this.warnings = warnings;
     }
 
-    /** Runs the effect unless the key has a marker. After an exception, the caller must roll back. */
+    /**
+     * Runs the effect unless the key has a marker. After an exception, the caller must roll back. A transaction that
+     * is not joined may have committed when this method returns, so the effect must include every check.
+     */
     Claim apply(Connection connection, Marker marker, boolean isJoined, Effect effect) throws Exception {
-        return apply(connection, marker, isJoined, null, effect);
+        return apply(connection, marker, isJoined ? Scope.JOINED : Scope.OWN, null, effect);
     }
 
     /** Applies a push from a consumer of a queue. That consumer would take a copy for its own marker. */
     Claim applyFromQueue(Marker marker, Inbox.JdbcTask<Exception> task) throws Exception {
         // On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
         var other = store.inTransaction(each -> store.query(each, SELECT_OTHER, marker.otherName(), marker.otherKey()));
-        return store.inTransaction(each -> apply(each, marker, false, other, () -> task.run(each)));
+        return store.inTransaction(each -> apply(each, marker, Scope.OWN, other, () -> task.run(each)));
     }
 
     /** Writes a copy, unless {@code knownOther} has the result of reading the other name. */
-    private Claim apply(Connection connection, Marker marker, boolean isJoined, List<String> knownOther,
-            Effect effect) throws Exception {
+    private Claim apply(Connection connection, Marker marker, Scope scope, List<String> knownOther, Effect effect)
+            throws Exception {
         Boolean known = mayUpdate;
         boolean isProvisional = known != null ? known : probeUpdate(connection);
         String first = isProvisional ? PROVISIONAL + randomHex() : marker.fingerprint();
-        Store.Work<List<String>> insert = each -> insert(each, marker, first, isJoined, isProvisional);
-        boolean limitsSession = marker.isPushed() && Dialect.of(connection) == Dialect.MYSQL;
-        var existing = limitsSession ? LockWait.limitOnMysql(connection, insert) : insert.run(connection);
-        if (!existing.isEmpty()) {
-            return compare(marker, existing.get(0));
+        boolean isJoined = scope == Scope.JOINED;
+        var dialect = Dialect.of(connection);
+
+        var insertion = dialect == Dialect.POSTGRES
+            ? insertOnPostgres(connection, marker, first, knownOther == null)
+            : insertOneByOne(connection, marker, first, knownOther == null, isJoined, isProvisional);
+        if (!insertion.existing().isEmpty()) {
+            return compare(marker, insertion.existing().get(0));
         }
         mayUpdate = isProvisional;
         if (known == null && !isProvisional) {
@@ -102,7 +130,11 @@ final class Markers {
                 + "message: run GRANT UPDATE ON %s TO the account, and restart", store.qualify("@consumed_operation"));
         }
 
-        var other = knownOther != null ? knownOther : insertCopy(connection, marker, first, isJoined || isProvisional);
+        var other = knownOther != null ? knownOther : List.<String>of();
+        if (knownOther == null && !insertion.hasCopy()) {
+            String lock = dialect == Dialect.MYSQL && (isJoined || isProvisional) ? " LOCK IN SHARE MODE" : "";
+            other = store.query(connection, SELECT_OTHER + lock, marker.otherName(), marker.otherKey());
+        }
         Claim claim = other.isEmpty() ? Claim.APPLIED : compare(marker, other.get(0));
         // Only an exception removes the new marker. A duplicate keeps it, because consign's verification looks for it.
         if (claim == Claim.CONFLICT) {
@@ -114,21 +146,52 @@ final class Markers {
         }
 
         // After an error that the effect hid, COMMIT can report success for a rolled-back transaction.
-        boolean isIntact;
+        if (!isProvisional) {
+            requireIntact(connection, each -> !store.query(each, SELECT, marker.consumer(), marker.key()).isEmpty());
+        } else if (dialect == Dialect.POSTGRES) {
+            boolean commits = scope == Scope.OWN && store.mayCommitWithStatement(connection);
+            finishOnPostgres(connection, marker, first, insertion.hasCopy(), commits);
+        } else {
+            String update = insertion.hasCopy() ? FINISH + OR_COPY : FINISH;
+            var values = values(marker.fingerprint(), marker.consumer(), marker.key(), first);
+            if (insertion.hasCopy()) {
+                Collections.addAll(values, marker.otherName(), marker.otherKey(), first);
+            }
+            int rows = insertion.hasCopy() ? 2 : 1;
+            requireIntact(connection, each -> store.update(each, update, values.toArray()) == rows);
+        }
+        return claim;
+    }
+
+    private static void requireIntact(Connection connection, Store.Work<Boolean> isIntact) throws Exception {
         try {
-            isIntact = isProvisional
-                ? store.update(connection, FINISH, marker.fingerprint(), marker.consumer(), marker.key(), first) == 1
-                : !store.query(connection, SELECT, marker.consumer(), marker.key()).isEmpty();
+            if (!isIntact.run(connection)) {
+                throw new IllegalStateException(BROKEN_TRANSACTION);
+            }
         } catch (SQLException error) {
             throw new IllegalStateException(BROKEN_TRANSACTION, error);
         }
-        if (!isIntact) {
-            throw new IllegalStateException(BROKEN_TRANSACTION);
+    }
+
+    private void finishOnPostgres(Connection connection, Marker marker, String first, boolean hasCopy, boolean commits)
+            throws SQLException {
+        String updates = "WITH marker AS (" + FINISH + " RETURNING 1)";
+        var values = values(marker.fingerprint(), marker.consumer(), marker.key(), first);
+        if (hasCopy) {
+            updates += ", copied AS (" + FINISH + ")";
+            Collections.addAll(values, marker.fingerprint(), marker.otherName(), marker.otherKey(), first);
         }
-        if (isProvisional && knownOther == null) {
-            store.update(connection, FINISH, marker.fingerprint(), marker.otherName(), marker.otherKey(), first);
+
+        try {
+            store.execute(connection, updates + REQUIRE_MARKER + (commits ? "; COMMIT" : ""), values.toArray());
+        } catch (SQLException error) {
+            if (String.valueOf(error.getMessage()).contains(MARKER_GONE)) {
+                throw new IllegalStateException(BROKEN_TRANSACTION);
+            } else if (IN_FAILED_TRANSACTION.equals(error.getSQLState())) {
+                throw new IllegalStateException(BROKEN_TRANSACTION, error);
+            }
+            throw error; // such as a deferred constraint, a serialization failure or a lost connection
         }
-        return claim;
     }
 
     Found find(Marker marker) throws Exception {
@@ -139,10 +202,58 @@ final class Markers {
     /** Throws unless the database accepts a new marker now. */
     void probe(String consumer) throws Exception {
         store.inTransaction(connection -> {
-            apply(connection, new Marker(consumer, "probe:" + randomHex(), null, null, false, null), false, () -> {});
+            var marker = new Marker(consumer, "probe:" + randomHex(), null, null, false, null);
+            apply(connection, marker, Scope.PROBE, null, () -> {});
             connection.rollback();
             return null;
         });
+    }
+
+    /** Waits for a transaction that inserts the marker, or a row under the copy's name. */
+    private Insertion insertOnPostgres(Connection connection, Marker marker, String fingerprint, boolean needsCopy)
+            throws SQLException {
+        String insert = marker.isPushed() ? LockWait.LIMITED_POSTGRES_INSERT : POSTGRES_INSERT;
+        var values = values(marker.consumer(), marker.key(), marker.eventId(), fingerprint);
+        if (needsCopy) {
+            insert = "WITH marker AS (" + insert + "), " + POSTGRES_COPY;
+            Collections.addAll(values, marker.otherName(), marker.otherKey(), marker.eventId(), fingerprint);
+        }
+
+        try {
+            var rows = store.query(connection, insert, values.toArray());
+            if (!rows.isEmpty()) {
+                return new Insertion(List.of(), needsCopy && rows.get(0).equals("1"));
+            }
+        } catch (SQLException error) {
+            if (marker.isPushed()) {
+                LockWait.throwIfLocked(error);
+            }
+            throw error;
+        }
+
+        var existing = store.query(connection, SELECT, marker.consumer(), marker.key());
+        if (existing.isEmpty()) {
+            throw new SQLException("the marker was deleted while it was being read");
+        }
+        return new Insertion(existing, false);
+    }
+
+    /** Does the same as {@link #insertOnPostgres}, with a statement for each row. */
+    private Insertion insertOneByOne(Connection connection, Marker marker, String fingerprint, boolean needsCopy,
+            boolean isJoined, boolean mayLock) throws Exception {
+        boolean isMysql = Dialect.of(connection) == Dialect.MYSQL;
+        Store.Work<List<String>> insert = each -> insert(each, marker, fingerprint, isJoined, mayLock);
+        boolean limitsSession = marker.isPushed() && isMysql;
+        var existing = limitsSession ? LockWait.limitOnMysql(connection, insert) : insert.run(connection);
+        if (!existing.isEmpty() || !needsCopy) {
+            return new Insertion(existing, false);
+        }
+
+        // IGNORE hides only a duplicate, because the table has just accepted these values.
+        String into = INTO_COPY + " VALUES (?, ?, ?, ?, 0)";
+        String copy = isMysql ? "INSERT IGNORE " + into : "INSERT " + into + " ON CONFLICT DO NOTHING";
+        int rows = store.update(connection, copy, marker.otherName(), marker.otherKey(), marker.eventId(), fingerprint);
+        return new Insertion(List.of(), rows == 1);
     }
 
     /** Returns the fingerprint of the existing marker, or nothing if this call inserted the marker. */
@@ -150,16 +261,6 @@ final class Markers {
             boolean mayLock) throws SQLException {
         Object[] values = {marker.consumer(), marker.key(), marker.eventId(), fingerprint};
         var dialect = Dialect.of(connection);
-        if (dialect == Dialect.POSTGRES) {
-            if (insertOnPostgres(connection, marker, values)) {
-                return List.of();
-            }
-            var existing = store.query(connection, SELECT, marker.consumer(), marker.key());
-            if (existing.isEmpty()) {
-                throw new SQLException("the marker was deleted while it was being read");
-            }
-            return existing;
-        }
         // A deadlock in the INSERT rolls back the caller's earlier changes too. The savepoint is then gone.
         var savepoint = isJoined ? connection.setSavepoint() : null;
         try {
@@ -187,33 +288,6 @@ final class Markers {
         }
     }
 
-    /** Returns the fingerprint of the marker under the other name, if any. Waits for a transaction that inserts one. */
-    private List<String> insertCopy(Connection connection, Marker marker, String fingerprint, boolean mayLock)
-            throws SQLException {
-        boolean isMysql = Dialect.of(connection) == Dialect.MYSQL;
-        // IGNORE hides only a duplicate, because the table has just accepted these values.
-        String insert = isMysql ? "INSERT IGNORE " + INTO_COPY : "INSERT " + INTO_COPY + " ON CONFLICT DO NOTHING";
-        String key = marker.otherKey();
-        if (store.update(connection, insert, marker.otherName(), key, marker.eventId(), fingerprint) == 1) {
-            return List.of();
-        }
-        String lock = isMysql && mayLock ? " LOCK IN SHARE MODE" : "";
-        return store.query(connection, SELECT_OTHER + lock, marker.otherName(), key);
-    }
-
-    /** Returns false if the marker exists. */
-    private boolean insertOnPostgres(Connection connection, Marker marker, Object[] values) throws SQLException {
-        if (!marker.isPushed()) {
-            return store.update(connection, INSERT + " ON CONFLICT DO NOTHING", values) == 1;
-        }
-        try {
-            return !store.query(connection, LockWait.LIMITED_POSTGRES_INSERT, values).isEmpty();
-        } catch (SQLException error) {
-            LockWait.throwIfLocked(error);
-            throw error;
-        }
-    }
-
     private boolean probeUpdate(Connection connection) throws SQLException {
         var savepoint = connection.setSavepoint();
         try {
@@ -227,6 +301,11 @@ final class Markers {
             connection.rollback(savepoint);
             return false;
         }
+    }
+
+    /** Returns a list that can grow, and can have nulls. */
+    private static List<Object> values(Object... values) {
+        return new ArrayList<>(Arrays.asList(values));
     }
 
     private static Claim compare(Marker marker, String existing) {

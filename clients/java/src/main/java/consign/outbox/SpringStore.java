@@ -150,6 +150,12 @@ public final class SpringStore extends Store {
         return execute(newTransactions, work, status -> {});
     }
 
+    /** The transaction manager still flushes and calls its synchronizations, which can refuse the commit. */
+    @Override
+    boolean mayCommitWithStatement(Connection connection) {
+        return false;
+    }
+
     @Override
     <T> T inCurrentTransaction(Work<T> work) throws Exception {
         return execute(new TransactionTemplate(transactionManager), connection -> {

@@ -15,7 +15,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import javax.sql.DataSource;
 import tools.jackson.databind.json.JsonMapper;
@@ -27,8 +26,10 @@ public sealed class Store permits SpringStore {
     // These keep a statement below each driver's limit on parameters, and below MySQL's max_allowed_packet.
     private static final int STATEMENT_ROWS_MAX = 1000;
     private static final int STATEMENT_CHARACTERS_MAX = 1 << 20;
-    private static final Set<Integer> ISOLATION_LEVELS = Set.of(Connection.TRANSACTION_READ_COMMITTED,
-        Connection.TRANSACTION_REPEATABLE_READ, Connection.TRANSACTION_SERIALIZABLE);
+    private static final Map<Integer, String> ISOLATION_LEVELS = Map.of(
+        Connection.TRANSACTION_READ_COMMITTED, "READ COMMITTED",
+        Connection.TRANSACTION_REPEATABLE_READ, "REPEATABLE READ",
+        Connection.TRANSACTION_SERIALIZABLE, "SERIALIZABLE");
     private static final boolean HAS_TELEMETRY =
         Store.class.getClassLoader().getResource("io/opentelemetry/api/trace/Span.class") != null;
 
@@ -63,6 +64,8 @@ public sealed class Store permits SpringStore {
     /** Null for the connection's default. */
     private final Integer isolation;
     private final Warnings warnings = new Warnings(Store.class);
+    /** A connection that arrives without auto-commit may belong to a transaction manager, or to a test's rollback. */
+    private volatile boolean gotConnectionWithoutAutoCommit;
 
     /** Converts payloads with Jackson 3's default mapper. */
     public Store(DataSource dataSource) {
@@ -225,9 +228,18 @@ public sealed class Store permits SpringStore {
         try (var connection = dataSource.getConnection()) {
             // Not every pool restores these settings. Restoring auto-commit commits, so it must follow the rollback.
             boolean autoCommit = connection.getAutoCommit();
-            Integer usualIsolation = isolation == null ? null : connection.getTransactionIsolation();
-            configure(connection, isolation, false);
+            if (!autoCommit) {
+                gotConnectionWithoutAutoCommit = true;
+            }
+            // On PostgreSQL, JDBC's methods would take three round trips, and change a session that PgBouncer shares.
+            boolean setsSession = isolation != null && Dialect.of(connection) != Dialect.POSTGRES;
+            Integer usualIsolation = setsSession ? connection.getTransactionIsolation() : null;
+            configure(connection, setsSession ? isolation : null, false);
+
             try {
+                if (isolation != null && !setsSession) {
+                    execute(connection, "SET TRANSACTION ISOLATION LEVEL " + ISOLATION_LEVELS.get(isolation));
+                }
                 T value = work.run(connection);
                 connection.commit();
                 configure(connection, usualIsolation, autoCommit);
@@ -242,6 +254,15 @@ public sealed class Store permits SpringStore {
                 throw error;
             }
         }
+    }
+
+    /**
+     * Returns whether the last statement of {@link #inTransaction} may end with "; COMMIT", which saves a round trip.
+     * pgjdbc follows the server's transaction state, so it sends nothing for the commit() that comes next.
+     */
+    boolean mayCommitWithStatement(Connection connection) throws SQLException {
+        return !gotConnectionWithoutAutoCommit
+            && "PostgreSQL JDBC Driver".equals(connection.getMetaData().getDriverName());
     }
 
     String write(Object payload) {
@@ -270,12 +291,20 @@ public sealed class Store permits SpringStore {
         }
     }
 
+    /** Runs statements that have {@code @} before their tables, and ignores their results. */
+    void execute(Connection connection, String sql, Object... values) throws SQLException {
+        try (var statement = connection.prepareStatement(qualify(sql))) {
+            bind(statement, values);
+            statement.execute();
+        }
+    }
+
     String qualify(String sql) {
         return sql.replace("@", schema == null ? "" : schema + ".");
     }
 
     static int checkIsolation(int level) {
-        if (!ISOLATION_LEVELS.contains(level)) {
+        if (!ISOLATION_LEVELS.containsKey(level)) {
             throw new IllegalArgumentException(
                 "invalid isolation level " + level + ": use READ COMMITTED, REPEATABLE READ or SERIALIZABLE");
         }
