@@ -19,6 +19,8 @@ export interface Driver<Tx> {
   transaction<T>(work: (tx: Tx) => Promise<T>, isolation?: Isolation): Promise<T>;
   /** @internal Like `transaction`, for a library whose own time limit would end a handler's transaction. */
   untimedTransaction?<T>(work: (tx: Tx) => Promise<T>, isolation?: Isolation): Promise<T>;
+  /** @internal Like `transaction`, for a library that can send the bracket's statements with BEGIN and COMMIT. */
+  bracketedTransaction?<T>(work: (tx: Tx) => Promise<T>, isolation?: Isolation, bracket?: Bracket): Promise<T>;
   /**
    * Set this if `transaction` throws when PostgreSQL answers COMMIT with a rollback. Otherwise the store
    * finds an aborted transaction with one more statement.
@@ -46,6 +48,21 @@ export interface Driver<Tx> {
    * this method, the application gets `tx` itself, which may still work after the transaction has ended.
    */
   guard?(tx: Tx, guard: Guard): Tx | Promise<Tx>;
+}
+
+export interface Statement {
+  sql: string;
+  values: Value[];
+}
+
+/** The first and the last statement of a transaction. The work runs them, unless the driver does. */
+export interface Bracket {
+  readonly first: Statement;
+  readonly last: Statement;
+  /** Set by a driver that runs both statements: the number of rows that `first` has changed. The work awaits it. */
+  firstCount?: Promise<number>;
+  /** Set by the work, if that driver must run `last` before COMMIT. */
+  needsLast?: boolean;
 }
 
 /** @internal */

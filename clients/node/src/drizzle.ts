@@ -1,4 +1,4 @@
-import type { Driver } from "./driver.js";
+import type { Bracket, Driver, Isolation } from "./driver.js";
 import { requireLibrary } from "./libraries.js";
 import { mysqlDriver } from "./mysql2.js";
 import { watchPool } from "./outside.js";
@@ -14,6 +14,8 @@ interface Session<Tx> {
 interface Internals<Tx> {
   session: Session<Tx>;
 }
+/** The driver of pg or mysql2. */
+type Base = Driver<object> & Required<Pick<Driver<object>, "execute" | "describePool" | "guard">>;
 
 const DRIVERS: Record<string, ((pool: never) => unknown) | undefined> = {
   NodePgSession: pgDriver,
@@ -33,7 +35,7 @@ export function drizzleStore<Tx extends object>(
   const clientOf = (tx: Tx) => internals(tx).session.client;
   const { session } = internals(db);
   const kind = String(Reflect.get(session.constructor, Symbol.for("drizzle:entityKind")));
-  const base = DRIVERS[kind]?.(session.client as never) as Required<Driver<object>> | undefined;
+  const base = DRIVERS[kind]?.(session.client as never) as Base | undefined;
   if (!base) {
     throw new TypeError(
       `drizzleStore does not support ${kind}: use drizzle-orm/node-postgres or drizzle-orm/mysql2`,
@@ -54,11 +56,15 @@ export function drizzleStore<Tx extends object>(
     return tx;
   }
 
+  const open = <T>(work: Work<Tx, T>, isolation?: Isolation, bracket?: Bracket) => {
+    const onClient = async (client: object) => work(await transactionOn(client));
+    return base.bracketedTransaction?.(onClient, isolation, bracket) ?? base.transaction(onClient, isolation);
+  };
   const driver: Driver<Tx> = {
     dialect: base.dialect,
     detectsRollback: true,
-    transaction: (work, isolation) =>
-      base.transaction(async (client) => work(await transactionOn(client)), isolation),
+    transaction: open,
+    bracketedTransaction: open,
     isInTransaction(tx) {
       requireLibrary("Drizzle", tx, "session");
       return base.isInTransaction(clientOf(tx));

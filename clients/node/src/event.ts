@@ -1,8 +1,8 @@
 // The statements that write an event to the outbox, and cancel it.
-import { randomUUID } from "node:crypto";
 import { createRequire } from "node:module";
 import type * as OpenTelemetry from "@opentelemetry/api";
 import type { Dialect, Value } from "./driver.js";
+import { newEventId } from "./event-id.js";
 import { encode } from "./json.js";
 
 export const PAYLOAD_BYTES_MAX = 2 ** 20;
@@ -31,7 +31,7 @@ export interface OutboxEvent {
   aggregateId?: string | number | bigint | null;
   aggregateType?: string | null;
   aggregateVersion?: number | bigint | null;
-  /** Default: a version 7 UUID, which is ordered by time. */
+  /** Default: a version 7 UUID. The default ids of one thread rise strictly. */
   id?: string;
   /** Message headers. The active OpenTelemetry span is added, unless you pass `traceparent`. */
   headers?: Readonly<Record<string, string>>;
@@ -107,16 +107,6 @@ export function cancelUpdate(dialect: Dialect): string {
   return `UPDATE @outbox_event SET status = 'DISCARDED', last_outcome = 'discarded'
     WHERE event_id = ? AND status = 'NEW' AND available_at > ${NOW[dialect]}
       AND attempts = 0 AND last_outcome IS NULL AND consign_delay IS NULL`;
-}
-
-/**
- * Returns a version 7 UUID (RFC 9562, section 5.7). Its time order keeps the writes to the outbox's primary
- * key on few pages.
- */
-function newEventId(): string {
-  const time = Date.now().toString(16).padStart(12, "0");
-  // After its version, a random UUID has the same layout.
-  return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;
 }
 
 /** MySQL without strict mode would truncate a longer value. */

@@ -9,6 +9,8 @@ import { RetryLaterError } from "./result.js";
 // PostgreSQL's lock_not_available, and MySQL's ER_LOCK_WAIT_TIMEOUT and ER_QUERY_TIMEOUT.
 const LOCK_TIMEOUTS = ["55P03", "1205", "3024"];
 const RETRY_DELAY_MS = 15_000;
+const MYSQL_LIMIT = "SET @consign_lock_wait = @@innodb_lock_wait_timeout, SESSION innodb_lock_wait_timeout = 1";
+const MYSQL_RESTORE = "SET SESSION innodb_lock_wait_timeout = @consign_lock_wait";
 
 export class MarkerLockedError extends RetryLaterError {
   override name = "MarkerLockedError";
@@ -21,15 +23,15 @@ export function throwIfLocked(cause: unknown): void {
 }
 
 /**
- * WHERE sets the limit before the row is inserted, and RETURNING restores the application's value afterwards.
- * If no row is inserted, the handler does not run, and the limit ends with the transaction.
+ * The parts of an INSERT … SELECT. `limit` sets the limit before the marker is inserted, and `restore`, in RETURNING,
+ * brings back the application's value. If no marker is inserted, the handler does not run, and the limit ends with
+ * the transaction.
  */
-export function limitedPostgresInsert(onConflict: string): string {
-  return `WITH usual AS MATERIALIZED (SELECT current_setting('lock_timeout') AS timeout)
-    INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint)
-    SELECT ?, ?, ?, ? FROM usual WHERE set_config('lock_timeout', '1s', true) IS NOT NULL${onConflict}
-    RETURNING set_config('lock_timeout', (SELECT timeout FROM usual), true)`;
-}
+export const POSTGRES_WAIT_LIMIT = {
+  usual: "usual AS MATERIALIZED (SELECT current_setting('lock_timeout') AS timeout)",
+  limit: "FROM usual WHERE set_config('lock_timeout', '1s', true) IS NOT NULL",
+  restore: "set_config('lock_timeout', (SELECT timeout FROM usual), true)",
+};
 
 /** Waits for the marker's lock without changing the session. MySQL reads the first comment, MariaDB the last. */
 export const LIMITED_MYSQL_SELECT = `SELECT /*+ MAX_EXECUTION_TIME(1000) */ 1 FROM @consumed_operation
@@ -37,19 +39,16 @@ export const LIMITED_MYSQL_SELECT = `SELECT /*+ MAX_EXECUTION_TIME(1000) */ 1 FR
 
 /** MySQL's timeout belongs to the session, so a rollback does not restore it. */
 export async function limitMysqlWait<Tx, T>(driver: Driver<Tx>, tx: Tx, work: () => Promise<T>): Promise<T> {
-  const setLimit = (seconds: number) => driver.query(tx, `SET SESSION innodb_lock_wait_timeout = ${seconds}`, []);
-  const [row = {}] = await driver.query(tx, "SELECT @@innodb_lock_wait_timeout", []);
-  const usual = Number(Object.values(row)[0]);
-  if (!Number.isInteger(usual)) throw new TypeError("the driver returned no number for innodb_lock_wait_timeout");
+  const restore = () => driver.query(tx, MYSQL_RESTORE, []);
+  await driver.query(tx, MYSQL_LIMIT, []);
 
   let value: T;
   try {
-    await setLimit(1);
     value = await work();
   } catch (error) {
-    await setLimit(usual).catch(() => {}); // the connection may be closed already
+    await restore().catch(() => {}); // the connection may be closed already
     throw error;
   }
-  await setLimit(usual);
+  await restore();
   return value;
 }

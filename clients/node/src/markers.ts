@@ -7,9 +7,23 @@
 // NAME. `handle` and `once` use NAME. So that a key is applied once on either path, an attempt also writes a *copy*
 // of its marker under the other name, where every version of the package finds it.
 import { randomBytes, randomUUID } from "node:crypto";
+import type { Bracket, Statement } from "./driver.js";
 import { isAccessDenied } from "./errors.js";
 import { isSameOperation, KEY_CHARACTERS_MAX } from "./identity.js";
-import { LIMITED_MYSQL_SELECT, limitedPostgresInsert, limitMysqlWait, throwIfLocked } from "./lock-wait.js";
+import { LIMITED_MYSQL_SELECT, limitMysqlWait, throwIfLocked } from "./lock-wait.js";
+import {
+  FINALIZE,
+  INSERT,
+  insertCopy,
+  insertMarker,
+  isMarkerLost,
+  MARKER_LOST,
+  mysqlFinalize,
+  OF_KEY,
+  postgresFinalize,
+  postgresInsertMarker,
+  type Row,
+} from "./marker-statements.js";
 import { ConflictError, PartlyAppliedError } from "./result.js";
 import { type Begin, Scope, type Work } from "./scope.js";
 import type { Store } from "./store.js";
@@ -18,25 +32,14 @@ import type { Warnings } from "./warnings.js";
 export const PUSHED_SUFFIX = ":pushed";
 const PROVISIONAL = "partial:";
 const MARKER_DELETED = "the marker was deleted while it was being read";
-const MARKER_LOST = "the transaction ended inside the handler: do not roll back or hide a database error";
 
-const OF_KEY = "consumer_name = ? AND business_key = ?";
-const INSERT = `INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint)
-  VALUES (?, ?, ?, ?)`;
 const SELECT = `SELECT fingerprint FROM @consumed_operation WHERE ${OF_KEY}`;
-const INTO_COPY = `INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint, comparison_version)
-  VALUES (?, ?, ?, ?, 0)`;
 // consign's own markers and copies have a version, and prove no effect by themselves.
 const NO_VERSION = " AND comparison_version IS NULL";
-const FINALIZE = `UPDATE @consumed_operation SET fingerprint = ? WHERE ${OF_KEY} AND fingerprint = ?`;
 // The impossible condition keeps MySQL from locking a gap.
 const UPDATE_NOTHING = `${FINALIZE} AND 1 = 0`;
 
-export interface Marker {
-  name: string;
-  key: string;
-  id: string | null;
-  fingerprint: string | null;
+export interface Marker extends Row {
   isPushed?: boolean;
   /** The other name then belongs to consign's consumer, which would take a copy for its own marker. */
   isFromQueue?: boolean;
@@ -44,6 +47,19 @@ export interface Marker {
   ownId?: string | undefined;
   /** Names the message in errors. */
   messageName?: string;
+}
+
+/** What one attempt writes. */
+interface Plan {
+  marker: Marker;
+  /** A push from a queue has none. */
+  copy: Row | undefined;
+  /** The fingerprint of both rows until the work has succeeded. An account that may not update has none. */
+  provisional: string | undefined;
+  insert: Statement;
+  insertIncludesCopy: boolean;
+  /** Has `insert`, and the statement that finalizes the rows on PostgreSQL. */
+  bracket: Bracket | undefined;
 }
 
 /** `unavailable` means that the database cannot store a marker now. */
@@ -69,7 +85,7 @@ export class Markers<Tx> {
     work: Work<Tx, unknown>,
   ): Promise<boolean> {
     const canUpdate = (this.#canUpdate ??= await this.#tryUpdate(begin));
-    const first = canUpdate ? PROVISIONAL + randomBytes(28).toString("hex") : marker.fingerprint;
+    const plan = this.#plan(marker, canUpdate);
 
     const { driver } = this.store;
     const isMysql = driver.dialect === "mysql";
@@ -77,17 +93,22 @@ export class Markers<Tx> {
     if (marker.isPushed && isMysql && !limitsSession) await this.#waitOutside(marker);
 
     // On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
-    const copy = copyOf(marker);
-    let other = marker.isFromQueue ? await begin((tx) => this.#read(tx, copy, NO_VERSION)) : undefined;
+    let other = plan.copy ? undefined : await begin((tx) => this.#read(tx, copyOf(marker), NO_VERSION));
 
     // The snapshot of a joined MySQL transaction may be older than the marker.
     const read = (tx: Tx) => this.#read(tx, marker, isJoined && isMysql ? " LOCK IN SHARE MODE" : "");
     let isAborted = false;
+    let hasCopy = false;
     let stored: string | null | undefined;
     const insertOrRead = async (tx: Tx): Promise<boolean> => {
       try {
-        if (await this.#insert(tx, { ...marker, fingerprint: first })) return true;
+        if (await this.#insert(tx, plan)) {
+          hasCopy = plan.insertIncludesCopy;
+          return true;
+        }
         stored = await read(tx);
+        // The count of such an INSERT is also 0 if only the other name had a row.
+        return plan.insertIncludesCopy && stored === plan.provisional;
       } catch (error) {
         if (marker.isPushed) throwIfLocked(error);
         // An error aborts the transaction only on PostgreSQL.
@@ -105,22 +126,22 @@ export class Markers<Tx> {
         const scope = Scope.current(driver);
         if (scope) scope.marker = describe(marker);
 
-        if (!marker.isFromQueue && !(await this.#insertCopy(tx, { ...copy, fingerprint: first }))) {
+        if (plan.copy && !plan.insertIncludesCopy) hasCopy = await this.#insertCopy(tx, plan.copy);
+        if (plan.copy && !hasCopy) {
           const lock = isMysql && (isJoined || canUpdate) ? " LOCK IN SHARE MODE" : "";
-          other = await this.#read(tx, copy, NO_VERSION + lock);
+          other = await this.#read(tx, plan.copy, NO_VERSION + lock);
         }
         if (other === undefined) await work(tx);
         else checkDuplicate(marker, other);
 
         // A duplicate keeps this marker too, because consign's verification looks for it.
-        await this.#finalize(tx, marker, first);
-        if (canUpdate && !marker.isFromQueue) {
-          await this.store.query(tx, FINALIZE, [copy.fingerprint, copy.name, copy.key, first]);
-        }
+        await this.#finalize(tx, plan, hasCopy);
         return true;
-      });
+      }, plan.bracket);
       if (hasMarked) return other === undefined;
     } catch (error) {
+      // eslint-disable-next-line preserve-caught-error -- the cause would put the cast's code into the stored reason
+      if (isMarkerLost(error)) throw new Error(MARKER_LOST);
       if (!isAborted) throw error;
       stored = await begin(read).catch(() => undefined);
       if (stored === undefined) throw error;
@@ -181,46 +202,72 @@ export class Markers<Tx> {
     }
   }
 
-  /** Returns false, or throws, if the marker exists. */
-  async #insert(tx: Tx, { name, key, id, fingerprint, isPushed }: Marker): Promise<boolean> {
+  #plan(marker: Marker, canUpdate: boolean): Plan {
     const { driver } = this.store;
-    const values = [name, key, id, fingerprint];
-    const isPostgres = driver.dialect === "postgres";
-    const onConflict = isPostgres && driver.execute ? " ON CONFLICT DO NOTHING" : "";
-    const sql = isPostgres && isPushed ? limitedPostgresInsert(onConflict) : INSERT + onConflict;
+    const provisional = canUpdate ? PROVISIONAL + randomBytes(28).toString("hex") : undefined;
+    const row = { ...marker, fingerprint: provisional ?? marker.fingerprint };
+    const copy = marker.isFromQueue ? undefined : copyOf(row);
+    if (driver.dialect === "mysql") {
+      const insert = this.#render(insertMarker(row));
+      return { marker, copy, provisional, insert, insertIncludesCopy: false, bracket: undefined };
+    }
 
-    if (isPostgres && driver.execute) return (await driver.execute(tx, this.store.render(sql), values)) === 1;
-    await this.store.query(tx, sql, values);
+    // If a statement for both rows counts none, only a provisional fingerprint shows whose marker the table has.
+    const keepsExisting = driver.execute !== undefined;
+    const included = keepsExisting && provisional ? copy : undefined;
+    const limitsWait = Boolean(marker.isPushed);
+    const insert = this.#render(postgresInsertMarker(row, { limitsWait, keepsExisting, copy: included }));
+    const last = provisional && this.#render(postgresFinalize(marker, copy, provisional));
+    const bracket = last ? { first: insert, last } : undefined;
+    return { marker, copy, provisional, insert, insertIncludesCopy: Boolean(included), bracket };
+  }
+
+  /** Returns false, or throws, if a row exists. */
+  async #insert(tx: Tx, { insert: { sql, values }, bracket }: Plan): Promise<boolean> {
+    const { driver } = this.store;
+    if (driver.dialect === "postgres" && driver.execute) {
+      return (await (bracket?.firstCount ?? driver.execute(tx, sql, values))) === 1;
+    }
+    await driver.query(tx, sql, values);
     return true;
   }
 
   /** Returns false if the name may have had a row. Waits for a transaction that is inserting one. */
-  async #insertCopy(tx: Tx, { name, key, id, fingerprint }: Marker): Promise<boolean> {
+  async #insertCopy(tx: Tx, copy: Row): Promise<boolean> {
     const { driver } = this.store;
-    const values = [name, key, id, fingerprint];
-    // IGNORE hides only a duplicate, because the table has just accepted these values.
-    const sql =
-      driver.dialect === "mysql" ? `INSERT IGNORE ${INTO_COPY}` : `INSERT ${INTO_COPY} ON CONFLICT DO NOTHING`;
+    const { sql, values } = this.#render(insertCopy(copy, driver.dialect));
 
-    if (driver.execute) return (await driver.execute(tx, this.store.render(sql), values)) === 1;
-    await this.store.query(tx, sql, values);
+    if (driver.execute) return (await driver.execute(tx, sql, values)) === 1;
+    await driver.query(tx, sql, values);
     return false;
   }
 
-  /** Throws unless the transaction still has the marker that it inserted with the fingerprint `first`. */
-  async #finalize(tx: Tx, marker: Marker, first: string | null): Promise<void> {
+  /** Makes the transaction fail unless it still has the marker that it inserted. */
+  async #finalize(tx: Tx, { marker, copy, provisional, bracket }: Plan, hasCopy: boolean): Promise<void> {
     const { driver } = this.store;
-    const values = [marker.fingerprint, marker.name, marker.key, first];
-    const isProvisional = first !== marker.fingerprint;
-    if (isProvisional && driver.execute) {
-      if ((await driver.execute(tx, this.store.render(FINALIZE), values)) !== 1) throw new Error(MARKER_LOST);
+    if (bracket) {
+      if (bracket.firstCount) bracket.needsLast = true;
+      else await driver.query(tx, bracket.last.sql, bracket.last.values);
       return;
     }
-    if ((await this.#read(tx, marker)) !== first) throw new Error(MARKER_LOST);
-    if (isProvisional) await this.store.query(tx, FINALIZE, values);
+
+    if (provisional && driver.execute) {
+      const { sql, values } = this.#render(mysqlFinalize(marker, hasCopy ? copy : undefined, provisional));
+      if ((await driver.execute(tx, sql, values)) !== (hasCopy ? 2 : 1)) throw new Error(MARKER_LOST);
+      return;
+    }
+
+    if ((await this.#read(tx, marker)) !== (provisional ?? marker.fingerprint)) throw new Error(MARKER_LOST);
+    if (!provisional) return;
+    const { sql, values } = mysqlFinalize(marker, copy, provisional);
+    await this.store.query(tx, sql, values);
   }
 
-  async #read(tx: Tx, { name, key }: Marker, clauses = ""): Promise<string | null | undefined> {
+  #render({ sql, values }: Statement): Statement {
+    return { sql: this.store.render(sql), values };
+  }
+
+  async #read(tx: Tx, { name, key }: Row, clauses = ""): Promise<string | null | undefined> {
     return (await this.store.query(tx, SELECT + clauses, [name, key]))[0];
   }
 }
@@ -230,8 +277,8 @@ function describe({ name, key, id, messageName }: Marker): string {
   return `key ${JSON.stringify(key)} of consumer "${name}"${message ? ` (${message})` : ""}`;
 }
 
-function copyOf(marker: Marker): Marker {
-  return { ...marker, name: otherName(marker), key: otherKey(marker) };
+function copyOf(marker: Marker): Row {
+  return { name: otherName(marker), key: otherKey(marker), id: marker.id, fingerprint: marker.fingerprint };
 }
 
 /** Returns the key as the other path computes it, which would reject one that is too long. */

@@ -1,8 +1,10 @@
 import type { ClientBase, Pool } from "pg";
-import { type Driver, type Guard, override, refused } from "./driver.js";
+import { type Bracket, type Driver, type Guard, type Isolation, override, refused } from "./driver.js";
 import { databaseCode } from "./errors.js";
 import { requireLibrary } from "./libraries.js";
 import { watchPool } from "./outside.js";
+import { BracketSender, lastResult } from "./pg-bracket.js";
+import type { Work } from "./scope.js";
 import { Store, type StoreOptions } from "./store.js";
 import { describePgPool } from "./worker/postgres-url.js";
 
@@ -19,29 +21,47 @@ export function pgStore(pool: Pool, options?: StoreOptions): Store<ClientBase> {
 
 /** @internal */
 export function pgDriver(pool: Pool): Driver<ClientBase> {
+  const sender = new BracketSender();
+
+  async function transaction<T>(work: Work<ClientBase, T>, isolation?: Isolation, bracket?: Bracket): Promise<T> {
+    const client = await pool.connect();
+    // Without a listener, a lost connection would end the process. The query that it affects still fails.
+    const remember = (error: Error) => void (closedBy.has(client) || closedBy.set(client, error));
+    client.on("error", remember);
+    let isBroken = false;
+    try {
+      const begin = isolation ? `BEGIN ISOLATION LEVEL ${isolation}` : "BEGIN";
+      let commitWithLast = "";
+      if (bracket && BracketSender.supports(client)) {
+        bracket.firstCount = sender.open(client, begin, bracket).then(({ firstCount, last }) => {
+          commitWithLast = `${last}; COMMIT`;
+          return firstCount;
+        });
+        await bracket.firstCount.catch(() => {}); // the work decides what the error means
+      } else {
+        await client.query(begin);
+      }
+
+      const value = await work(client);
+
+      requireConnected(client);
+      const { command } = lastResult(await client.query(bracket?.needsLast ? commitWithLast : "COMMIT"));
+      if (command !== "COMMIT") throw new Error("PostgreSQL rolled back, because a statement had failed");
+      return value;
+    } catch (error) {
+      await client.query("ROLLBACK").catch(() => (isBroken = true));
+      throw error;
+    } finally {
+      client.release(isBroken);
+      if (!isBroken) client.off("error", remember);
+    }
+  }
+
   return {
     dialect: "postgres",
     detectsRollback: true,
-    async transaction(work, isolation) {
-      const client = await pool.connect();
-      // Without a listener, a lost connection would end the process. The query that it affects still fails.
-      const remember = (error: Error) => void (closedBy.has(client) || closedBy.set(client, error));
-      client.on("error", remember);
-      let isBroken = false;
-      try {
-        await client.query(isolation ? `BEGIN ISOLATION LEVEL ${isolation}` : "BEGIN");
-        const value = await work(client);
-        const { command } = await client.query("COMMIT");
-        if (command !== "COMMIT") throw new Error("PostgreSQL rolled back, because a statement had failed");
-        return value;
-      } catch (error) {
-        await client.query("ROLLBACK").catch(() => (isBroken = true));
-        throw error;
-      } finally {
-        client.release(isBroken);
-        if (!isBroken) client.off("error", remember);
-      }
-    },
+    transaction,
+    bracketedTransaction: transaction,
     async isInTransaction(client) {
       requireLibrary("pg", client, "query");
       if ("totalCount" in client) return false; // a pool
@@ -56,8 +76,7 @@ export function pgDriver(pool: Pool): Driver<ClientBase> {
       }
     },
     async query(client, sql, values) {
-      const closed = closedBy.get(client);
-      if (closed) throw closed;
+      requireConnected(client);
       return (await client.query<Record<string, unknown>>(sql, values)).rows;
     },
     execute: async (client, sql, values) => (await client.query(sql, values)).rowCount ?? 0,
@@ -65,6 +84,11 @@ export function pgDriver(pool: Pool): Driver<ClientBase> {
     guard: (client, guard) =>
       override(client, { ...refused(guard, "release", "end"), query: guardedQuery(client, guard) }),
   };
+}
+
+function requireConnected(client: ClientBase): void {
+  const closed = closedBy.get(client);
+  if (closed) throw closed;
 }
 
 /** A config object, or a cursor or a stream, which has `submit`. */

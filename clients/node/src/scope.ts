@@ -2,13 +2,13 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { findControl } from "./control.js";
-import type { Driver, Guard } from "./driver.js";
+import type { Bracket, Driver, Guard } from "./driver.js";
 import { databaseCode } from "./errors.js";
 import { IdleTime } from "./idle-time.js";
 
 export type Work<Tx, T> = (tx: Tx) => Promise<T>;
 /** Runs the work in a transaction or in a savepoint. */
-export type Begin<Tx> = <T>(work: Work<Tx, T>) => Promise<T>;
+export type Begin<Tx> = <T>(work: Work<Tx, T>, bracket?: Bracket) => Promise<T>;
 
 // MySQL rolls back the whole transaction at a deadlock, and commits each later statement by itself.
 // P2034 is Prisma's code for it.
@@ -214,7 +214,7 @@ export class Scope<Tx> implements Guard {
 
   /** Lets steps that the work did not await, as in `forEach(async …)`, finish their series of statements. */
   async #finishSteps(): Promise<void> {
-    for (let seen = 0; seen !== this.statements; await setImmediate()) {
+    for (let seen; seen !== this.statements; await setImmediate()) {
       seen = this.statements;
       await this.#sent;
     }

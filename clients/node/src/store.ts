@@ -92,7 +92,13 @@ export class Store<Tx> {
 
   /** Like `emit` for many events, which it writes in their order with few statements. Returns their ids. */
   async emitMany(tx: Tx, events: Iterable<OutboxEvent>): Promise<string[]> {
-    const rows = Array.from(events, (event) => this.#checkEvent(event));
+    const rows = Array.from(events, (event, position) => {
+      try {
+        return this.#checkEvent(event);
+      } catch (error) {
+        throw withPosition(error, position);
+      }
+    });
     await this.#insertEvents(tx, rows, "emitMany");
     return rows.map((row) => row.event_id);
   }
@@ -144,7 +150,12 @@ export class Store<Tx> {
   /** @internal Returns a function that opens a new transaction, also inside another one. */
   begin(isolation?: Isolation): Begin<Tx> {
     this.#checkIsolation(isolation);
-    return async (work) => Scope.open(this.driver, (inner) => this.driver.transaction(inner, isolation), work);
+    const { driver } = this;
+    return async (work, bracket) => {
+      const open: Begin<Tx> = (inner) =>
+        driver.bracketedTransaction?.(inner, isolation, bracket) ?? driver.transaction(inner, isolation);
+      return Scope.open(driver, open, work);
+    };
   }
 
   /** @internal Like `begin`, but without the library's own time limit. */
@@ -194,7 +205,7 @@ export class Store<Tx> {
     }
   }
 
-  /** @internal Runs a statement with `?` for values and `@` before the table. Returns its first column. */
+  /** @internal Runs a statement with `?` for values and `@` before each table. Returns its first column. */
   async query(tx: Tx, sql: string, values: Value[] = []): Promise<(string | null)[]> {
     const rows = await this.driver.query(tx, this.render(sql), values);
     const cells = rows.map((row) => Object.values(row)[0] as string | Uint8Array | null);
@@ -205,6 +216,17 @@ export class Store<Tx> {
   render(sql: string): string {
     let position = 0;
     const isNumbered = this.driver.dialect === "postgres" && !this.driver.placeholder;
-    return (isNumbered ? sql.replaceAll("?", () => `$${++position}`) : sql).replace("@", this.prefix);
+    return (isNumbered ? sql.replaceAll("?", () => `$${++position}`) : sql).replaceAll("@", this.prefix);
   }
+}
+
+/** Changes the error itself, which keeps its class, also if it comes from a payload's `toJSON`. */
+function withPosition(error: unknown, position: number): unknown {
+  if (!(error instanceof Error)) return error;
+  const { message, stack } = error;
+  const named = `event ${position} of the list: ${message}`;
+  // Node prints the stack, which has its own copy of the message. Reflect.set does not throw on a read-only field.
+  Reflect.set(error, "message", named);
+  Reflect.set(error, "stack", stack?.replace(`: ${message}`, () => `: ${named}`));
+  return error;
 }

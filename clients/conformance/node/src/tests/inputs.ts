@@ -4,13 +4,14 @@ import { createHmac, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
+import { mock } from "node:test";
 import * as imported from "consign-outbox";
 import { type Driver, expressHandler, Inbox, rawHandler, rawJson, Store } from "consign-outbox";
 import { prismaStore } from "consign-outbox/prisma";
 import { assertEmitted, withRollback } from "consign-outbox/testing";
 import express from "express";
 import { dialect, inTransaction, url } from "../library.js";
-import { fail, type Fixture, newId, schema, test } from "./fixture.js";
+import { fail, type Fixture, newId, prefix, schema, test } from "./fixture.js";
 
 const KEY = randomBytes(32);
 const SECRET = `whsec_${KEY.toString("base64")}`;
@@ -36,6 +37,31 @@ export function testInputs<Tx>(fixture: Fixture<Tx>): void {
       "1970-01-01T00:00:00.000Z",
       [1],
     ]);
+  });
+
+  test("default ids rise although the clock stands still or steps back", async () => {
+    // More than the counter of one millisecond can number.
+    const events = Array.from({ length: 4200 }, () => ({ type: "Sold", payload: 1 }));
+    const discarding = new Store<null>({ dialect, transaction: fail, isInTransaction: () => true, query: noRows });
+    const start = Date.now();
+    const ids: string[] = [];
+
+    for (const time of [start, start - 60_000]) {
+      const clock = mock.method(Date, "now", () => time);
+      ids.push(...(await discarding.emitMany(null, events).finally(() => clock.mock.restore())));
+    }
+
+    assert.deepEqual(ids, [...new Set(ids)].sort());
+    for (const id of ids) assert.match(id, /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
+  });
+
+  test("the error for one of many events keeps its class, and its stack has the position too", async () => {
+    const events = ["Sold", ""].map((type) => ({ type, payload: 1 }));
+
+    const emitted = store.transaction((tx) => store.emitMany(tx, events));
+
+    await assert.rejects(emitted, RangeError);
+    await assert.rejects(emitted, { stack: /^RangeError: event 1 of the list: type has 0 characters/ });
   });
 
   test("a handler without options is refused at its registration", () => {
@@ -145,20 +171,16 @@ export function testInputs<Tx>(fixture: Fixture<Tx>): void {
     await assert.rejects(emit(prisma), /belongs to Prisma; use prismaStore/);
   });
 
-  if (process.argv[2] === "pg") {
+  if (["pg", "mysql2"].includes(process.argv[2] ?? "")) {
     test("a driver with only the required members applies a message once", async () => {
-      const client = new (await import("pg")).Client(url);
-      await client.connect();
-      const driver: Driver<typeof client> = {
+      const query = await connect();
+      const driver: Driver<typeof query> = {
         dialect,
         transaction(work) {
-          return inTransaction(
-            (sql) => client.query(sql),
-            () => work(client),
-          );
+          return inTransaction(query, () => work(query));
         },
         isInTransaction: () => true,
-        query: async (tx, sql, values) => (await tx.query<Record<string, unknown>>(sql, values)).rows,
+        query: (tx, sql, values) => tx(sql, values),
       };
       const minimal = new Store(driver, { schema });
       const [key, inbox] = [newId(), new Inbox("node", minimal)];
@@ -173,8 +195,31 @@ export function testInputs<Tx>(fixture: Fixture<Tx>): void {
       const headers = sign("{}");
       const push = async () => (await rawHandler(inbox, SECRET)(headers, Buffer.from("{}"))).status;
       assert.deepEqual([await push(), await push(), runs], [204, 204, 1]);
+      const provisional = `business_key = '${key}' AND fingerprint LIKE 'partial:%'`;
+      assert.deepEqual(await query(`SELECT 1 FROM ${prefix}consumed_operation WHERE ${provisional}`), []);
+
+      const restart = (tx: typeof query) => tx("ROLLBACK AND CHAIN");
+      await assert.rejects(inbox.once(newId(), restart), { message: /^the transaction ended inside the handler/ });
     });
   }
+}
+
+/** Returns a function that runs a statement on a new connection. */
+async function connect(): Promise<(sql: string, values?: unknown[]) => Promise<Record<string, unknown>[]>> {
+  if (dialect === "mysql") {
+    const connection = await (await import("mysql2/promise")).createConnection(url);
+    return async (sql, values) => {
+      const [rows] = await connection.query(sql, values);
+      return Array.isArray(rows) ? (rows as []) : [];
+    };
+  }
+  const client = new (await import("pg")).Client(url);
+  await client.connect();
+  return async (sql, values) => (await client.query<Record<string, unknown>>(sql, values)).rows;
+}
+
+function noRows(): Promise<[]> {
+  return Promise.resolve([]);
 }
 
 function sign(body: string): Record<string, string> {
