@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Any, NoReturn, cast
 
-from sqlalchemy import Connection, CursorResult, Engine, QueuePool, TextClause, event, table, text, update
+from sqlalchemy import Connection, CursorResult, Engine, QueuePool, event, table, update
 from sqlalchemy.exc import UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin, scoped_session
 
@@ -20,7 +20,9 @@ from ._watching import watching
 from ._worker.url import Parameters, is_libpq, libpq_url, mysql_url, postgres_url, refuse
 
 _UNCOMMITTED_NAMES_MAX = 10
-_CACHED_VALUES_MAX = 20
+_PARAMETER = re.compile(r"%\((\w+)\)s")
+# The DB-API's values of `paramstyle`, and SQLAlchemy's own for asyncpg.
+_POSITIONAL_STYLES = {"format": "%s", "qmark": "?", "numeric": ":{}", "numeric_dollar": "${}"}
 # Makes a session whose `get_bind` sends reads to a replica choose the primary. It is never executed.
 _A_WRITE = update(table("outbox_event"))
 _uncommitted: weakref.WeakKeyDictionary[Session | Connection, list[str]] = weakref.WeakKeyDictionary()
@@ -178,15 +180,22 @@ def _connection(db: Session | Connection) -> Connection:
 def _execute(db: Session | Connection, sql: str, values: Values) -> CursorResult[Any]:
     connection = _connection(db)
     _require_transaction(connection)
-    if len(values) <= _CACHED_VALUES_MAX:
-        return connection.execute(_parse(sql), values)
-    # The statements of `emit_many` are large and rarely repeat, so they would only fill the caches.
-    return connection.execute(_parse.__wrapped__(sql), values, execution_options={"compiled_cache": None})
 
+    # Compiling a `text()` would take longer than running it.
+    style = connection.dialect.paramstyle
+    if style == "pyformat":
+        return connection.exec_driver_sql(sql, values)
+    if style == "named":
+        return connection.exec_driver_sql(_PARAMETER.sub(r":\1", sql), values)
 
-@functools.lru_cache
-def _parse(sql: str) -> TextClause:
-    return text(re.sub(r"%\((\w+)\)s", r":\1", sql))
+    positional: list[object] = []
+
+    def place(found: re.Match[str]) -> str:
+        positional.append(values[found[1]])
+        return _POSITIONAL_STYLES[style].format(len(positional))
+
+    sql = _PARAMETER.sub(place, sql)
+    return connection.exec_driver_sql(sql, tuple(positional))
 
 
 def _require_transaction(connection: Connection) -> None:
