@@ -20,7 +20,6 @@ from .._result import Result, RetryLater
 from .child import Consign, configured, find_binary
 from .config import EXAMPLE_ENDPOINT, Config, derive_config, describe_worker
 from .handlers import RunningHandlers
-from .health import serving_health
 from .options import INVALID_USAGE, Invocation, ReportedError, WorkerError
 from .probe import FindsProbe, require_probe
 from .server import Scope, Server, listen
@@ -60,7 +59,13 @@ class Supervisor:
             return self._running_handlers is not None and self._running_handlers.are_all_overdue()
 
         port = None if self._invocation.command else self._invocation.options.get("health_port")
-        with nullcontext() if port is None else serving_health(port, is_stuck) as self._health_listener:
+        if port is None:
+            yield
+            return
+
+        from .health import serving_health  # http.server takes long to import
+
+        with serving_health(port, is_stuck) as self._health_listener:
             yield
 
     @contextmanager
