@@ -56,6 +56,8 @@ pub(super) struct Observer<'r> {
     pub has_had_unsent_request: bool,
     /// The attempt numbers of the rows in the pending claim. A `Claim` does not show its own.
     pub claimed_attempts: Vec<u32>,
+    /// The rows whose pushes were abandoned without a response that is an attempt. The run takes them to count them.
+    pub abandoned_rows: Vec<usize>,
     /// The token and the request time of the pending claim.
     claiming: Option<(u128, Monotonic)>,
     renewal_began: Monotonic,
@@ -74,6 +76,7 @@ impl<'r> Observer<'r> {
             endpoint_paused_until: Monotonic::default(),
             has_had_unsent_request: false,
             claimed_attempts: Vec::new(),
+            abandoned_rows: Vec::new(),
             claiming: None,
             renewal_began: Monotonic::default(),
             is_settling: false,
@@ -212,8 +215,19 @@ impl<'r> Observer<'r> {
         let is_sent = matches!(settlement.to(), Transition::Sent(_));
         require!(log, "I3", row, is_accepted || !is_sent, "marked SENT after {progress:?}");
 
-        // After its shutdown deadline, a relay releases its pushes, and ignores their responses.
-        if self.has_abandoned(log.now) && matches!(settlement.to(), Transition::Release { .. }) {
+        // At its shutdown deadline, a relay abandons its running pushes, and ignores their responses.
+        let is_abandoned = match progress {
+            Progress::Waiting => false,
+            Progress::Running(_) => true,
+            Progress::Answered(_) => self.ends_abandoned_push(position, settlement.to()),
+        };
+        if is_abandoned && self.has_abandoned(log.now) {
+            let is_counted = self.ends_abandoned_push(position, settlement.to());
+            require!(log, "P8", row, is_counted, "{:?} follows an abandoned push", settlement.to());
+            let has_limit = self.scenario.attempts_max.is_some();
+            if !matches!(progress, Progress::Answered(response) if response.is_attempt(has_limit)) {
+                self.abandoned_rows.extend(row);
+            }
             return;
         }
         require!(log, "I3", row, is_sent || !is_accepted, "an accepted push was not marked SENT");

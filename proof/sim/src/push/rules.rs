@@ -119,6 +119,16 @@ impl Observer<'_> {
         }
     }
 
+    /// Returns whether `to` is what P8 requires for an abandoned push: it is an attempt, and its retry is due at once.
+    pub(super) fn ends_abandoned_push(&self, position: usize, to: &Transition) -> bool {
+        let is_last = self.scenario.attempts_max.is_some_and(|limit| self.held[position].attempt >= limit);
+        match to {
+            Transition::Retry { delay, .. } => !is_last && delay.is_zero(),
+            Transition::Dead { .. } => is_last,
+            Transition::Sent(_) | Transition::Release { .. } => false,
+        }
+    }
+
     /// Checks P4, P7 and P8 when the row at `position` is settled.
     pub(super) fn check_transition(&self, log: &mut RunLog, position: usize, to: &Transition) {
         let held = &self.held[position];

@@ -258,6 +258,9 @@ impl<'r> Run<'r> {
                 return process.observer.check_held_rows(self.log, process.engine.held());
             };
             process.observer.record_command(self.log, &command);
+            for row in process.observer.abandoned_rows.drain(..) {
+                self.events[row].failures += 1;
+            }
             match command {
                 Command::Report(_) => {}
                 Command::Stopped => self.replace(relay, "has stopped"),

@@ -6,6 +6,7 @@
 //! | got a handler's 429, or a `Retry-After` that concerns all calls | no | its type |
 //! | found the event busy, or its handler asks for a later retry | only the latter, under a user's limit | its event |
 //! | failed in a handler that has its own limit | yes, but only the handler gives up | its event, as the handler asks |
+//! | was still running at the shutdown's deadline | only a push | nothing |
 //! | failed in any other way | yes | its event |
 //!
 //! A status does not show whether the event or the receiver is at fault. So attempts alone make no dead letter: enough of
@@ -288,18 +289,13 @@ impl<D: RandomSource> Relay<D> {
     ) -> Settlement {
         let FailedAnswer { reason: why, status, retry_after, kind, .. } = answer;
         let name = &publish.route.destination;
-        let Pending { ref event, attempt, age, .. } = publish.pending;
+        let Pending { ref event, age, .. } = publish.pending;
         let delay = retry_after.map(capped_retry_after).unwrap_or_default();
         match kind {
             FailureKind::Refused => self.totals.refused += 1,
             FailureKind::InDoubt => self.totals.unknown += 1,
             FailureKind::RetryLater if self.routes.has_attempt_limit(event, name) => {
-                let to = if self.retry_policy(event, name).exhausted(attempt, age) {
-                    Transition::Dead { reason: exhausted_reason(attempt, &why) }
-                } else {
-                    Transition::Retry { delay, why }
-                };
-                return publish.pending.settle(to);
+                return self.retry_within_limit(publish, delay, why);
             }
             FailureKind::RetryLater | FailureKind::NotRun => return publish.pending.release(delay, why),
             FailureKind::OwnBackoff => {
@@ -377,7 +373,7 @@ impl<D: RandomSource> Relay<D> {
         if *unknown == UnknownReason::Abandoned {
             // A handler has run, and its package must not take the next push for the first one.
             return if self.routes.is_push(&publish.pending.event, &publish.route.destination) {
-                publish.pending.settle(Transition::Retry { delay: Duration::ZERO, why })
+                self.retry_within_limit(publish, Duration::ZERO, why)
             } else {
                 publish.pending.release(Duration::ZERO, why)
             };
@@ -387,6 +383,18 @@ impl<D: RandomSource> Relay<D> {
             self.http(&publish.route.destination).type_of(&call.lane).newest_until = now.plus(HANG_MEMORY);
         }
         self.judge_attempt(now, publish, call, FailedAttempt { why, ..FailedAttempt::default() })
+    }
+
+    /// Settles a run that has neither succeeded nor failed. It is an attempt, which only a user's limit makes the last.
+    fn retry_within_limit(&self, publish: InFlight, delay: Duration, why: String) -> Settlement {
+        let name = &publish.route.destination;
+        let Pending { ref event, attempt, age, .. } = publish.pending;
+        if self.routes.has_attempt_limit(event, name)
+            && self.retry_policy(event, name).exhausted(attempt, age)
+        {
+            return publish.pending.settle(Transition::Dead { reason: exhausted_reason(attempt, &why) });
+        }
+        publish.pending.settle(Transition::Retry { delay, why })
     }
 
     /// Chooses between a retry and a dead letter.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use consign_core::lease::Publish;
-use consign_core::outcome::{FailureKind, Outcome};
+use consign_core::outcome::{FailureKind, Outcome, UnknownReason};
 use consign_core::route::Limits;
 use consign_core::time::Monotonic;
 
@@ -238,6 +238,16 @@ fn an_explicit_limit_counts_each_run() {
 
         assert_eq!((system.count_mails(&system.called), system.dead), (attempts_max as usize, 1));
     }
+}
+
+#[test]
+fn an_explicit_limit_counts_an_abandoned_push() {
+    let mut system = with_attempts_max(2, 1, Outcome::Unknown(UnknownReason::Abandoned));
+
+    system.insert("Mail", 1);
+    system.run_healthy_traffic(5);
+
+    assert_eq!((system.count_mails(&system.called), system.dead), (2, 1));
 }
 
 #[test]
