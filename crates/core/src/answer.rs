@@ -32,7 +32,7 @@ pub enum LearntBy {
 
 /// What a push handler says that it did with an event that it has accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Receipt {
+pub enum HandlerReceipt {
     /// The handler has committed its change and a marker.
     Applied,
     /// The event's business key already had a marker.
@@ -41,7 +41,7 @@ pub enum Receipt {
     Skipped,
 }
 
-impl Receipt {
+impl HandlerReceipt {
     /// Every receipt.
     pub const ALL: [Self; 3] = [Self::Applied, Self::Duplicate, Self::Skipped];
 
@@ -88,7 +88,7 @@ pub struct Answer {
     /// The provider's id for the effect, such as a payment id. That of a push handler is the business key.
     pub reference: Option<String>,
     /// What the handler of a push says that it did.
-    pub receipt: Option<Receipt>,
+    pub receipt: Option<HandlerReceipt>,
     /// The provider's id for the request, needed for support tickets.
     pub request_id: Option<String>,
     /// The response body, possibly truncated.

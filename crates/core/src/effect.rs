@@ -33,7 +33,7 @@ use crate::ports::StoreError;
 use crate::route::DestinationName;
 use crate::safeguard::Safeguard;
 
-pub use crate::answer::{Answer, Ending, LearntBy, Receipt, Verdict, key_of};
+pub use crate::answer::{Answer, Ending, HandlerReceipt, LearntBy, Verdict, key_of};
 pub use attempt::Attempt;
 pub use fingerprint::{Fingerprint, IdConflict};
 

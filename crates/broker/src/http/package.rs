@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use consign_core::effect::{Answer, Receipt, Reply};
+use consign_core::effect::{Answer, HandlerReceipt, Reply};
 use consign_core::failure::reason::RETRY_LATER_REMARK;
 use consign_core::outcome::{Answerer, FailedAnswer, FailureKind, Outcome, package_detail};
 use percent_encoding::percent_decode_str;
@@ -29,9 +29,9 @@ impl PackageAnswer<'_> {
     /// Adds to a success what the handler did. A receipt is ignored if it needs a key, and has none that can be stored.
     pub(super) fn add_receipt(&self, success: Answer) -> Answer {
         let (receipt, reference) = match (self.result, self.business_key()) {
-            ("applied", key @ Some(_)) => (Receipt::Applied, key),
-            ("duplicate", key @ Some(_)) => (Receipt::Duplicate, key),
-            ("skipped", _) => (Receipt::Skipped, None),
+            ("applied", key @ Some(_)) => (HandlerReceipt::Applied, key),
+            ("duplicate", key @ Some(_)) => (HandlerReceipt::Duplicate, key),
+            ("skipped", _) => (HandlerReceipt::Skipped, None),
             _ => return success,
         };
         Answer { receipt: Some(receipt), reference, ..success }

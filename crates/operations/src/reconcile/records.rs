@@ -18,7 +18,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use consign_config::parts;
-use consign_core::effect::Receipt;
+use consign_core::effect::HandlerReceipt;
 use consign_core::event::{Event, EventId};
 use consign_core::ports::{InboxStore, StoreError};
 use consign_core::verification::Declared;
@@ -388,7 +388,7 @@ impl Records {
                 let answer = calls.done(search.event.id.as_str()).map(|result| &result.answer);
                 if let Some(answer) = answer.filter(|_| self.recipient.has_markers()) {
                     search.receipt_key = answer.marker_key().map(str::to_owned);
-                    if answer.receipt == Some(Receipt::Skipped) {
+                    if answer.receipt == Some(HandlerReceipt::Skipped) {
                         search.record = Record::Accounted;
                         return false;
                     }

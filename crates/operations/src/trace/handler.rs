@@ -4,7 +4,7 @@
 //! push under its id, under a key that the config derives, or under a key of its own. The lookups are those of the
 //! verification, so `trace` and `status` see the same records.
 
-use consign_core::effect::Receipt;
+use consign_core::effect::HandlerReceipt;
 use consign_store::effect::ResultRecord;
 use consign_store::inbox::trace::KeyRecords;
 
@@ -53,7 +53,7 @@ pub async fn find_record(
 ) -> Answer<HandlerRecord> {
     let SoughtPush { id, key, .. } = push;
     let answer = push.result.map(|result| &result.answer);
-    if answer.is_some_and(|answer| answer.receipt == Some(Receipt::Skipped)) {
+    if answer.is_some_and(|answer| answer.receipt == Some(HandlerReceipt::Skipped)) {
         return Ok(HandlerRecord::Skipped);
     }
 
@@ -103,7 +103,8 @@ async fn read_named_marker(
     key: &str,
 ) -> Answer<Option<HandlerRecord>> {
     let marker = handler.key(key).await?;
-    let is_duplicate = push.result.is_some_and(|result| result.answer.receipt == Some(Receipt::Duplicate));
+    let is_duplicate =
+        push.result.is_some_and(|result| result.answer.receipt == Some(HandlerReceipt::Duplicate));
     let original = match marker.traced.event_id.as_deref() {
         _ if !marker.traced.applied || key == push.id => return Ok(judge_marker(marker, push.id, key)),
         Some(other) if other != push.id => Some(event_of_push(push.sender, other, key).await?),

@@ -13,7 +13,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use consign_core::effect::{Answer, InDoubtCall, LearntBy, Receipt, Verdict, key_of};
+use consign_core::effect::{Answer, HandlerReceipt, InDoubtCall, LearntBy, Verdict, key_of};
 use consign_core::event::EventId;
 use consign_core::route::DestinationName;
 
@@ -159,7 +159,7 @@ fn decode_answer(row: &Row) -> Result<Answer, sqlx::Error> {
         learnt_by: others.find(|source| source.word() == learnt_by).unwrap_or(LearntBy::Answer),
         status: row.get::<Option<i64>>("status")?.and_then(|status| status.try_into().ok()),
         reference: row.get("reference")?,
-        receipt: Receipt::ALL.into_iter().find(|receipt| receipt.word() == learnt_by),
+        receipt: HandlerReceipt::ALL.into_iter().find(|receipt| receipt.word() == learnt_by),
         request_id: row.get("request_id")?,
         body: row.get::<Option<Vec<u8>>>("body")?.unwrap_or_default().into(),
         body_cut: row.get("body_cut")?,
@@ -172,7 +172,10 @@ fn bind_answers<'a>(statement: Query, answers: &(impl Iterator<Item = &'a Answer
     let each = || answers.clone();
     statement
         .list("outcome", each().map(|answer| answer.verdict.word()))
-        .list("learnt_by", each().map(|answer| answer.receipt.map_or(answer.learnt_by.word(), Receipt::word)))
+        .list(
+            "learnt_by",
+            each().map(|answer| answer.receipt.map_or(answer.learnt_by.word(), HandlerReceipt::word)),
+        )
         .list("status", each().map(|answer| answer.status))
         .list("reference", each().map(|answer| answer.reference.as_deref().map(bind_provider_id)))
         .list("request_id", each().map(|answer| answer.request_id.as_deref().map(bind_provider_id)))

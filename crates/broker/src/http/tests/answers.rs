@@ -322,7 +322,7 @@ fn a_reason_quotes_the_printable_start_of_the_body_without_secrets() {
 
 #[test]
 fn a_success_has_a_receipt_only_from_a_handler_and_with_a_key_that_can_be_stored() {
-    use consign_core::effect::Receipt::{Applied, Duplicate, Skipped};
+    use consign_core::effect::HandlerReceipt::{Applied, Duplicate, Skipped};
     let options = options("https://shop.example");
     let too_long = "k".repeat(256);
     for (receiver, result, key, expected) in [
