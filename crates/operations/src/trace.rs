@@ -5,8 +5,8 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search`, `by_id`, `keys`, `other_names` and `history` find the events. `judge`, `applied`, `marker_age`, `provider`, `push` and `handler`
-//! interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
+//! `search`, `by_id`, `keys`, `other_names` and `history` find the events. `sending`, `judge`, `applied`, `marker_age`, `provider`,
+//! `push` and `handler` interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
 //! sums them up. `links` has the records that the lines refer to. `reception` judges many events at once, for lists.
 //!
 //! A report has *facts*, each with the strength of its evidence, and *gaps*, which say what is unknown and why. A
@@ -47,12 +47,14 @@ pub mod readable;
 pub mod reception;
 pub mod report;
 mod search;
+mod sending;
 pub mod verdict;
 
 use applied::TracedTable;
-use judge::{Addressee, BrokerCopies, ConsumerState, Journey, TracedDestination};
+use judge::{Addressee, ConsumerState, Journey};
 use marker_age::EventAge;
 use report::{Evidence, Handoff, Reason, Report, TraceLines};
+use sending::{BrokerCopies, TracedDestination};
 
 /// Maximum number of recent attempts reported per event.
 const ATTEMPTS_MAX: u32 = 10;
@@ -127,7 +129,7 @@ impl Tracer<'_> {
         let config = &sender.config;
         let event_id = traced.event_id.as_str();
         let mut lines = TraceLines::about(self.places.owner(&sender.name), event_id, report);
-        judge::intent(&mut lines, &sender.name, traced);
+        sending::intent(&mut lines, &sender.name, traced);
 
         let attempts = query(store.attempts(&EventId::stored(event_id), ATTEMPTS_MAX)).await;
         let route =
@@ -140,12 +142,12 @@ impl Tracer<'_> {
         };
 
         // `copies` says whether the event has reached the broker: certainly, perhaps, or not at all.
-        let mut copies = judge::broker(&mut lines, destination, traced, &attempts);
+        let mut copies = sending::broker(&mut lines, destination, traced, &attempts);
         let destination = destination.name();
         if config.relay.settings.order != Order::Competing && traced.status == "NEW" {
             let source = sender.outbox.append_only.as_ref();
             let blockers = query(find_blockers(store, source, Some(event_id))).await;
-            judge::blocker(&mut lines, destination, &blockers);
+            sending::blocker(&mut lines, destination, &blockers);
         }
         if config.has_leader(&sender.outbox) && traced.status == "NEW" {
             let why = "in exclusive mode, the leader updates a row only after the publish has ended";
@@ -169,7 +171,7 @@ impl Tracer<'_> {
 
         let position = match route {
             Ok(route) if copies != BrokerCopies::None => {
-                locate(&mut lines, config, route, event_id, judge::since_sent(traced, &attempts)).await
+                locate(&mut lines, config, route, event_id, sending::since_sent(traced, &attempts)).await
             }
             Ok(_) | Err(_) => None,
         };

@@ -20,7 +20,7 @@ use consign_store::retention::OnSent;
 use futures_util::future::join_all;
 
 use super::report::{Evidence, Handoff, Reason, Report, TraceLines};
-use super::{ATTEMPTS_MAX, LocatedEvent, Tracer, judge};
+use super::{ATTEMPTS_MAX, LocatedEvent, Tracer, sending};
 use crate::places::{Answer, Places, QueryError, Sender, query};
 
 /// The result of looking for an event.
@@ -203,7 +203,7 @@ async fn by_remaining_records(
         let mut lines = TraceLines::about(tracer.places.owner(name), id.as_str(), report);
         let why = format!("the event's row was deleted: {}", deletion(outbox));
         lines.unknown((Handoff::Intent, name), Reason::RowGone, &why);
-        judge::attempts(&mut lines, judge::TracedDestination::Unnamed, &attempts);
+        sending::attempts(&mut lines, sending::TracedDestination::Unnamed, &attempts);
         if let Some((destination, records)) = provider {
             let records = Ok(records);
             super::provider::report(

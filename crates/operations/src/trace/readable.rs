@@ -8,9 +8,9 @@ use consign_store::operators::local_time::LocalTimes;
 use consign_store::{Database, Inbox};
 use futures_util::FutureExt;
 
-use super::judge::{BY_CURRENT_ROUTES, ONLY_STATUS};
 use super::report::{Evidence, Fact, Handoff, Report};
 use super::search::DUE_BEFORE;
+use super::sending::{BY_CURRENT_ROUTES, ONLY_STATUS};
 use crate::places::{Places, query};
 
 /// Converts the report's times to UTC, and shows a confirmed publish with the evidence of its confirmation.

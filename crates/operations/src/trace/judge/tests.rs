@@ -5,9 +5,12 @@ use consign_core::guard::{Guard, Progress, Step};
 use consign_core::operation::{Comparison, StoredMarker};
 use consign_store::trace::TracedParked;
 
+use consign_store::trace::{TracedAttempt, TracedEvent};
+
 use super::*;
 use crate::places::QueryError;
 use crate::trace::report::Report;
+use crate::trace::sending::{TracedDestination, broker};
 
 const HERE: &str = "points-award";
 
