@@ -51,8 +51,8 @@ impl TakenTypes {
         Ok(Self(facts.filter_map(|facts| serde_json::from_str(facts).ok()).collect()))
     }
 
-    pub(crate) fn has_no_process(&self) -> bool {
-        self.0.is_empty()
+    pub(crate) fn has_process(&self, destination: &str) -> bool {
+        self.0.iter().any(|process| process.contains_key(destination))
     }
 
     /// Returns whether workers of this destination are running, and none of them takes the type.

@@ -63,9 +63,10 @@ pub(crate) async fn lacks_worker(config: &Config, store: &Store) -> anyhow::Resu
     let stored = VersionedEntry::read(&store.home, EntrySubject::Destinations).await?;
     let is_own = |record: RelayedTable| record.has_worker() && record.inbox.as_deref() == Some(inbox);
     let is_reserved = Entry::parse(stored.text.as_deref()).is_ok_and(|entry| entry.tables().any(is_own));
-    // Only workers announce their types, and on MySQL an idle relay shows no other activity.
+    let Some((_, destination)) = config.direct_consumers().next() else { return Ok(false) };
+    // Every worker announces its types. On MySQL, an idle one shows no other activity.
     Ok(is_reserved
-        && TakenTypes::read(&store.home).await?.has_no_process()
+        && !TakenTypes::read(&store.home).await?.has_process(destination.as_str())
         && relay_activity(&store.outbox(outbox)?).await? != RelayActivity::Running)
 }
 
