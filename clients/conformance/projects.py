@@ -108,7 +108,7 @@ class Variant:
     # False if handlers get the library's own transaction, so that the package cannot refuse a COMMIT.
     guarded: bool = True
     # For each database, the round trips of a new push whose handler runs one statement.
-    round_trips: Mapping[str, int] = field(default_factory=dict, kw_only=True, hash=False)
+    round_trips: Mapping[str, int] = field(kw_only=True, hash=False)
 
 
 def check_in_parallel(chains: Iterable[Sequence[Project]]) -> dict[str, Future[None]]:

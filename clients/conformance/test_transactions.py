@@ -98,7 +98,7 @@ def test_writes_after_a_hidden_rollback_and_begin_are_not_committed(service: Ser
 
 
 def test_new_push_takes_the_stated_round_trips(service: Service) -> None:
-    expected = service.variant.round_trips.get("mysql" if service.database.is_mysql else "postgres")
+    expected = service.variant.round_trips["mysql" if service.database.is_mysql else "postgres"]
 
     def push() -> None:
         assert service.push(service.variant.adapters[0], Order())[0] == 204
@@ -114,7 +114,7 @@ def test_new_push_takes_the_stated_round_trips(service: Service) -> None:
     # A pool's health check or a stalled process can only add round trips.
     fewest = min((record_push() for _ in range(5)), key=len)
 
-    assert expected in (None, len(fewest)), "\n".join(f"{request!r:.300}" for request in fewest)
+    assert len(fewest) == expected, "\n".join(f"{request!r:.300}" for request in fewest)
 
 
 @pytest.mark.only(database="postgres")
