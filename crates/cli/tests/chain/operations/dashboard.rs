@@ -448,7 +448,7 @@ async fn every_page_shows_when_a_database_outage_began() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pause_is_shown_as_complete_only_once_the_relay_has_stopped() {
+async fn nothing_is_published_once_a_pause_is_shown_as_complete() {
     let deployment = Deployment::on_sqlite_and_embedded().await;
     let program = Child::monitored("relay", &deployment.config, &[]);
     let client = Client::of(&program).await.on_a_page();
@@ -457,6 +457,18 @@ async fn a_pause_is_shown_as_complete_only_once_the_relay_has_stopped() {
 
     client.post("/flow?destination=main", "action=pause").await;
 
-    client.until("/flow", "paused for").await;
+    let mut events = 1;
+    let is_shown = async || {
+        events += 1;
+        deployment.insert_payment(&format!("e-{events}"), events, 7, 1).await;
+        client.get("/flow").await.body.contains("paused for")
+    };
+    deployment.eventually(WAIT_LIMIT, "the pause is shown as complete", is_shown).await;
+    let sent = deployment.count_status("SENT").await;
     assert!(program.log().contains("destination is paused by an operator"), "{}", program.log());
+    // A drain records every publish that has begun.
+    drain(program).await;
+
+    assert_eq!(deployment.count_status("SENT").await, sent);
+    assert!(deployment.count_status("NEW").await > 0, "the pause must have held back an event");
 }
