@@ -1,5 +1,5 @@
 //! `cargo xtask compare`: builds consign and the Java harness in `xtask/compare`, which runs Debezium, a
-//! batch poller, River and consign in turn on servers of its own.
+//! batch poller, job queues and consign in turn on servers of its own.
 
 use std::fs;
 use std::os::unix::process::CommandExt;

@@ -5,7 +5,7 @@
 //! - [`api`] rewrites the lists of commands, keys and metrics, and [`docs`] builds the manual as a site.
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
-//! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium, a poller and River.
+//! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium, a poller and job queues.
 //! - [`dump`] writes the data of a release for the upgrade tests.
 //! - [`dist`] builds and checks the packages.
 //! - [`workspace`] locates the repository and cargo.
@@ -121,6 +121,11 @@ usage: cargo xtask <command>
         NAME: mysql postgres, rabbitmq push (delay); delay puts the database 20 ms away from the relays
         defaults: 3 rounds of 9 s at 0, 2, 50 and 500 events a second, unless --rate sets one rate (0-5000)
         consign inherits the variables CONSIGN__RELAY__*, and with ordinary/postgres also CONSIGN__STORE__SCHEMA
+  compare --only worker[/NAME...] [--binary FILE] [--rounds N] [--events N] [--payload-bytes N] [--json]
+        run the workers of clients/python and clients/node, and three job queues, on PostgreSQL
+        NAME: backlog until_idle emit_many, python node, procrastinate psycopg sqlalchemy sqlalchemy_asyncio django
+          psycopg_task graphile pg_boss pg pg_task (delay); delay puts the database 2 ms away
+        defaults: 3 rounds, backlogs of 2500 events in Python and 8000 in Node (200-1000000), 255 bytes (50-100000)
   compare --wire [--binary FILE] [--only mysql|postgres] [--json]
         check that Debezium and consign's preset write the same Kafka records for the same rows
 
