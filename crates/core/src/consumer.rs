@@ -39,6 +39,7 @@ mod order;
 pub mod pacing;
 mod parked;
 mod queues;
+mod success;
 mod worker;
 
 pub use order::aggregate_of;
@@ -212,10 +213,7 @@ pub enum News<'a> {
         message: &'a Message,
     },
     /// A delivery was acknowledged.
-    Acknowledged {
-        /// The delivery's operation.
-        operation: &'a Operation,
-    },
+    Acknowledged,
     /// A delivery failed or arrived out of order. The next notification reports how it was handled.
     Refused {
         /// The delivery's operation.

@@ -294,9 +294,9 @@ impl<R: Receipt> Committed<R> {
         self.receipt.stays_with_broker()
     }
 
-    /// Only the receipt of a parked delivery counts its failed attempts.
-    pub(crate) fn is_parked(&self) -> bool {
-        self.receipt.refusals().is_some()
+    /// Returns the receipt with its permit, for a caller that acknowledges several deliveries at once.
+    pub(crate) fn into_receipt(self) -> (R, AckPermit) {
+        (self.receipt, AckPermit(()))
     }
 
     /// Converts the result into a failure, for a conflict that is dead-lettered or stops the consumer.

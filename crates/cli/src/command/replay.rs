@@ -35,7 +35,7 @@ pub mod window;
 
 use window::{ReplayWindow, ResumeKey};
 
-/// Number of rows read per query.
+/// Number of rows that one query examines.
 const PAGE: u32 = 5_000;
 /// Maximum number of ids that fit in one statement.
 const IDS_MAX: usize = 1_000;
@@ -109,6 +109,8 @@ struct ReplayPlan {
     events: u64,
     /// A position in the table that precedes all selected events.
     start: Option<String>,
+    /// The position of the last selected event.
+    last: Option<String>,
     oldest: Option<String>,
     newest: Option<String>,
     /// The event that was written first. Its marker is the first to be purged.
@@ -354,6 +356,7 @@ impl Replay {
             }
             for event in page.chosen {
                 plan.events += 1;
+                plan.last = Some(event.position.clone());
                 if plan.newest.as_ref().is_none_or(|newest| *newest < event.at) {
                     plan.newest = Some(event.at.clone());
                 }
@@ -365,14 +368,14 @@ impl Replay {
                 }
             }
 
-            if !page.more {
+            if page.next.is_none() {
                 return Ok(Some(plan));
             }
             if self.pace.is_stopped() {
                 return Ok(None);
             }
             progress.update(|| format!("counting: {} so far", counted(plan.events, "event")));
-            after = page.last;
+            after = page.next;
         }
     }
 
@@ -405,11 +408,12 @@ impl Replay {
                 });
             }
 
-            if !page.more {
+            let has_last = page.chosen.iter().any(|event| Some(&event.position) == plan.last.as_ref());
+            if page.next.is_none() || has_last {
                 done.finished = true;
                 return Ok(done);
             }
-            after = page.last;
+            after = page.next;
         }
     }
 

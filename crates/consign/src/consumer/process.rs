@@ -48,7 +48,7 @@ impl ProcessContext {
         match *news {
             News::Refused { error: ProcessError::Gap { .. }, .. }
             | News::Processed { .. }
-            | News::Acknowledged { .. }
+            | News::Acknowledged
             | News::Parking { .. }
             | News::Pausing { .. }
             | News::GoingOn { .. }
@@ -175,7 +175,7 @@ impl WorkerContext for ProcessContext {
                     );
                 }
             }
-            News::Acknowledged { .. } => failpoint::pass("consume.after_ack"),
+            News::Acknowledged => failpoint::pass("consume.after_ack"),
             // The delivery failed or arrived out of order. The next `News` says how it was handled, and is logged.
             News::Refused { operation, error, message } => {
                 self.observer.processed(&Observation { operation, result: Err(error), message });

@@ -3,10 +3,14 @@
 //! A *receipt* is the handle that acknowledges a delivery or returns it for a retry. With [`AnyReceipt`], a worker
 //! treats both kinds alike: to acknowledge a parked delivery is to delete its row.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use crate::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
+use crate::inbox::Committed;
 use crate::ports::{ParkReason, ParkedDelivery, Parking};
 use crate::time::Monotonic;
 
@@ -72,12 +76,36 @@ impl<R, S: Parking> AnyReceipt<R, S> {
 
 impl<S: Parking> ParkedReceipt<S> {
     async fn ack(self, _: AckPermit) -> Result<(), ReceiptLost> {
-        match self.store.unpark(self.id, &self.lease_token).await {
-            Ok(true) => Ok(()),
-            Ok(false) => Err(ReceiptLost("another consumer process took over the parked delivery".into())),
+        match self.store.unpark(&[self.id], &self.lease_token).await {
+            Ok(0) => Err(ReceiptLost("another consumer process took over the parked delivery".into())),
+            Ok(_) => Ok(()),
             Err(error) => Err(ReceiptLost(error.to_string())),
         }
     }
+}
+
+/// Acknowledges deliveries together, and returns how many of their receipts were not lost. A broker can then record
+/// them with one write, and the parked rows of one lease are deleted with one statement.
+pub(super) async fn acknowledge_together<R: Receipt, S: Parking>(
+    store: &S,
+    all: Vec<Committed<AnyReceipt<R, S>>>,
+) -> usize {
+    let mut acks = Vec::new();
+    let mut leases: BTreeMap<String, Vec<i64>> = BTreeMap::new();
+    for (receipt, permit) in all.into_iter().map(Committed::into_receipt) {
+        if let AnyReceipt::Parked(parked) = receipt {
+            leases.entry(parked.lease_token).or_default().push(parked.id);
+        } else {
+            acks.push(receipt.ack(permit));
+        }
+    }
+
+    let mut acknowledged = join_all(acks).await.iter().filter(|ack| ack.is_ok()).count();
+    for (lease_token, ids) in leases {
+        // A row that is left returns after its lease, as a duplicate.
+        acknowledged += store.unpark(&ids, &lease_token).await.unwrap_or(0);
+    }
+    acknowledged
 }
 
 impl<R: Receipt, S: Parking> Receipt for AnyReceipt<R, S> {

@@ -9,24 +9,16 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures_util::future::join_all;
-
 use super::attempts::{self, Attempts};
-use super::attribution::{Attribution, BatchRound, CircuitReport};
-use super::blocking::may_have_copy;
+use super::attribution::{Attribution, CircuitReport};
 #[cfg(feature = "mutants")]
 use super::mutants;
 use super::order::{Unfinished, awaited_aggregate, held_aggregate};
 use super::pacing::RetryBudget;
-use super::{
-    AnyReceipt, Batch, ConflictPolicy, ConsumerSettings, ConsumerTotals, Course, DeadLetters, News,
-    WorkerContext,
-};
+use super::{AnyReceipt, Batch, ConsumerSettings, ConsumerTotals, Course, DeadLetters, News, WorkerContext};
 use crate::delivery::{Delivery, Message, Receipt};
 use crate::filter::{DuplicateFilter, Hint};
-use crate::inbox::{
-    Committed, Concluded, Failed, FailureOrigin, Handler, Inbox, ProcessError, Processed, Unit,
-};
+use crate::inbox::{Concluded, Failed, FailureOrigin, Handler, Inbox, ProcessError, Processed, Unit};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkReason, Parking, StoreError};
 use crate::safeguard::Safeguard;
@@ -265,10 +257,9 @@ where
         let mut unacknowledged = Vec::new();
         for Concluded { result, operation, handler } in self.run(units, look_first).await {
             let result = match result {
-                // A broker can then record a whole batch with one write. A parked delivery needs a connection instead.
-                Ok(committed) if committed.processed != Processed::Conflict && !committed.is_parked() => {
-                    let committed = self.record_committed(committed, &operation, &mut round, report).await;
-                    unacknowledged.push((committed, operation));
+                Ok(committed) if committed.processed != Processed::Conflict => {
+                    unacknowledged
+                        .push(self.record_committed(committed, &operation, &mut round, report).await);
                     continue;
                 }
                 result => result,
@@ -437,95 +428,6 @@ where
             concluded.iter().filter(applied).map(|concluded| &concluded.operation).collect();
         self.filter.remember(&remembered).await;
         concluded
-    }
-
-    /// Counts and reports a committed delivery, and ends whatever has waited for it.
-    async fn record_committed<R: Receipt>(
-        &self,
-        committed: Committed<R>,
-        operation: &Operation,
-        round: &mut BatchRound,
-        report: &mut Report,
-    ) -> Committed<R> {
-        let key = &operation.key;
-        let processed = committed.processed;
-        self.forget_attempts(&committed.message, key);
-        self.record_result(&committed, key, round);
-        self.report_news(&News::Processed { operation, processed, message: &committed.message });
-        if let Some(warning) = committed.warning {
-            self.surroundings.report_skip(operation, warning);
-        }
-
-        // While a message kept failing at its broker, `blocking.rs` may have parked a copy to outlast the
-        // broker's retention.
-        if may_have_copy(&committed.message, committed.stays_with_broker()) {
-            self.remove_copy(&committed.message, Some(key)).await;
-        }
-
-        match processed {
-            Processed::Applied => report.totals.applied += 1,
-            Processed::Duplicate => report.totals.duplicates += 1,
-            Processed::Stale => report.totals.stale += 1,
-            Processed::Conflict => report.totals.conflicts += 1,
-        }
-        report.course.repeats += usize::from(matches!(processed, Processed::Duplicate | Processed::Conflict));
-
-        if processed == Processed::Applied && operation.guard.is_some() {
-            // The aggregate's next version may be parked.
-            self.surroundings.wake_parked();
-        }
-        committed
-    }
-
-    /// Acknowledges a delivery or applies the conflict policy. Returns it if it must stay in memory.
-    async fn finish_committed<R: Receipt>(
-        &self,
-        committed: Committed<R>,
-        operation: &Operation,
-        round: &mut BatchRound,
-        report: &mut Report,
-    ) -> Option<Failed<R>> {
-        let committed = self.record_committed(committed, operation, round, report).await;
-
-        let key = &operation.key;
-        if committed.processed == Processed::Conflict {
-            match self.settings.on_conflict {
-                ConflictPolicy::RecordAndAck => {}
-                ConflictPolicy::DeadLetter => {
-                    let failed = committed.refuse("conflict: same business key, different content");
-                    return self
-                        .dead_letter_or_retry(self.with_attempt_number(failed, Some(key)), operation, report)
-                        .await;
-                }
-                ConflictPolicy::Stop => {
-                    let reason = format!("conflict on {key:?}: see consign conflicts list");
-                    self.surroundings.halt(reason.clone());
-                    self.hand_back(committed.refuse(reason), Duration::ZERO, report).await;
-                    return None;
-                }
-            }
-        }
-
-        report.totals.receipts_lost += u64::from(!self.acknowledge(committed, operation).await);
-        None
-    }
-
-    async fn acknowledge_all<R: Receipt>(&self, all: Vec<(Committed<R>, Operation)>, report: &mut Report) {
-        let acks = all
-            .into_iter()
-            .map(|(committed, operation)| async move { self.acknowledge(committed, &operation).await });
-        for is_acknowledged in join_all(acks).await {
-            report.totals.receipts_lost += u64::from(!is_acknowledged);
-        }
-    }
-
-    /// Returns false if the receipt was lost.
-    async fn acknowledge<R: Receipt>(&self, committed: Committed<R>, operation: &Operation) -> bool {
-        let is_acknowledged = committed.ack().await.is_ok();
-        if is_acknowledged {
-            self.report_news(&News::Acknowledged { operation });
-        }
-        is_acknowledged
     }
 
     /// Returns the number of earlier failed attempts, from the receipt or else from memory.

@@ -19,6 +19,7 @@ use consign_config::parts::Store;
 use consign_config::parts::service::push_cutoff;
 use consign_core::event::{Event, EventId};
 use consign_core::inbox::cutoff;
+use consign_core::ports::StoreError;
 use consign_store::operators::local_time::LocalTimes;
 use consign_store::outbox::effect::push_cutoff::PushCutoff;
 use consign_store::record::{Audit, DeadEvent};
@@ -32,6 +33,13 @@ pub struct Decider<'a> {
     pub store: &'a Store,
     pub config: &'a Config,
     pub audit: Audit,
+}
+
+/// What has happened to a batch. A dead letter that is in neither field did not have a suitable status.
+#[derive(Default)]
+struct Decided {
+    changed: HashSet<LetterId>,
+    failed: HashMap<LetterId, StoreError>,
 }
 
 /// Warning for an event whose earlier publish had an unknown outcome.
@@ -125,8 +133,15 @@ impl Decider<'_> {
         for (event, cutoff) in old_pushes.iter().filter(|(event, _)| !withheld.contains_key(&event.id)) {
             cutoff.release(event).await?;
         }
-        let decided = self.execute(verb, &allowed).await?;
+        let Decided { changed, mut failed } = self.execute(verb, &allowed).await?;
         let maybe_sent = self.find_maybe_sent(batch).await;
+        let requeued: Vec<i64> =
+            changed.iter().filter(|_| verb != Verb::Discard).filter_map(delivery_id).collect();
+        let later_events = if requeued.is_empty() {
+            HashMap::new()
+        } else {
+            Box::pin(later_events::describe(self.store, self.config, &requeued)).await
+        };
 
         let mut results = Vec::with_capacity(batch.len());
         for id in batch {
@@ -140,14 +155,11 @@ impl Decider<'_> {
             } else {
                 ""
             };
-            results.push(if decided.contains(id) {
-                let is_requeued_message = verb != Verb::Discard && matches!(id, LetterId::Delivery(_));
-                let later = if is_requeued_message {
-                    Box::pin(later_events::describe(self.store, self.config, id)).await
-                } else {
-                    String::new()
-                };
+            results.push(if changed.contains(id) {
+                let later = delivery_id(id).and_then(|id| later_events.get(&id)).map_or("", String::as_str);
                 Ok(format!("{}{warning}{later}", verb.meaning(id)))
+            } else if let Some(error) = failed.remove(id) {
+                Err(error.into())
             } else if let Some(why) = why_withheld(id) {
                 Err(anyhow::anyhow!("the HTTP call {why}"))
             } else {
@@ -183,37 +195,52 @@ impl Decider<'_> {
         found.into_iter().map(|event_id| LetterId::Event { outbox: name.clone(), event_id }).collect()
     }
 
-    /// Updates the batch and returns the dead letters that changed.
-    async fn execute(&self, verb: Verb, batch: &[LetterId]) -> anyhow::Result<HashSet<LetterId>> {
-        let store = self.store;
-        let audit = &self.audit;
-        let mut decided = HashSet::new();
-        match batch {
-            [LetterId::Event { outbox: name, .. }, ..] => {
-                let outbox = letter::outbox(self.config, name.as_deref())?;
-                let ids: Vec<EventId> = batch.iter().filter_map(event_id).collect();
-                let changed = match verb {
-                    Verb::Requeue => store.outbox(outbox)?.requeue_dead(&ids, audit).await?,
-                    Verb::Renew => store.outbox(outbox)?.renew_effects(&ids, audit).await?,
-                    Verb::Discard => store.outbox(outbox)?.discard(&ids, audit).await?,
-                };
-                decided.extend(
-                    changed
-                        .into_iter()
-                        .map(|id| LetterId::Event { outbox: name.clone(), event_id: id.as_str().into() }),
-                );
-            }
-            ids => {
-                let inbox = store.inbox(self.config)?;
-                for id in ids {
-                    let LetterId::Delivery(number) = id else { continue };
-                    let changed = match verb {
-                        Verb::Requeue | Verb::Renew => inbox.requeue_dead_delivery(*number, audit).await?,
-                        Verb::Discard => inbox.discard_dead_delivery(*number, audit).await?,
-                    };
-                    if changed {
-                        decided.insert(id.clone());
-                    }
+    async fn execute(&self, verb: Verb, batch: &[LetterId]) -> anyhow::Result<Decided> {
+        let [LetterId::Event { outbox: name, .. }, ..] = batch else {
+            return self
+                .execute_deliveries(verb, &batch.iter().filter_map(delivery_id).collect::<Vec<_>>())
+                .await;
+        };
+
+        let outbox = self.store.outbox(letter::outbox(self.config, name.as_deref())?)?;
+        let ids: Vec<EventId> = batch.iter().filter_map(event_id).collect();
+        let changed = match verb {
+            Verb::Requeue => outbox.requeue_dead(&ids, &self.audit).await?,
+            Verb::Renew => outbox.renew_effects(&ids, &self.audit).await?,
+            Verb::Discard => outbox.discard(&ids, &self.audit).await?,
+        };
+        let letter = |id: EventId| LetterId::Event { outbox: name.clone(), event_id: id.as_str().into() };
+        Ok(Decided { changed: changed.into_iter().map(letter).collect(), failed: HashMap::new() })
+    }
+
+    /// Changes the deliveries together. If one of them makes that fail, the others are still changed.
+    async fn execute_deliveries(&self, verb: Verb, ids: &[i64]) -> anyhow::Result<Decided> {
+        let mut decided = Decided::default();
+        if ids.is_empty() {
+            return Ok(decided);
+        }
+        let inbox = self.store.inbox(self.config)?;
+
+        let mut parts = vec![ids];
+        while let Some(part) = parts.pop() {
+            let result = match verb {
+                Verb::Requeue | Verb::Renew => inbox.requeue_dead_deliveries(part, &self.audit).await,
+                Verb::Discard => inbox.discard_dead_deliveries(part, &self.audit).await,
+            };
+            match result {
+                Ok(changed) => decided.changed.extend(changed.into_iter().map(LetterId::Delivery)),
+                Err(StoreError::Data(_) | StoreError::Contended(_)) if part.len() > 1 => {
+                    let (first, second) = part.split_at(part.len() / 2);
+                    parts.extend([second, first]);
+                }
+                Err(error @ (StoreError::Data(_) | StoreError::Contended(_))) => {
+                    decided.failed.insert(LetterId::Delivery(part[0]), error);
+                }
+                Err(error) if decided.changed.is_empty() => return Err(error.into()),
+                // The earlier parts have committed, so only the rest has failed.
+                Err(error) => {
+                    let rest = parts.drain(..).chain([part]).flatten();
+                    decided.failed.extend(rest.map(|id| (LetterId::Delivery(*id), error.clone())));
                 }
             }
         }
@@ -295,10 +322,11 @@ fn may_be_released(event: &DeadEvent) -> bool {
         && event.last_error.as_deref().is_none_or(|error| cutoff::REASON.starts_with(error))
 }
 
-/// Splits ids into batches of one table each. A delivery is requeued alone, together with its message.
+/// Splits ids into batches of one table each.
 pub fn batches(ids: &[LetterId], size: usize) -> impl Iterator<Item = &[LetterId]> {
     let together = |one: &LetterId, other: &LetterId| match (one, other) {
         (LetterId::Event { outbox: one, .. }, LetterId::Event { outbox: other, .. }) => one == other,
+        (LetterId::Delivery(_), LetterId::Delivery(_)) => true,
         _ => false,
     };
     ids.chunk_by(together).flat_map(move |run| run.chunks(size))
@@ -308,6 +336,13 @@ fn event_id(id: &LetterId) -> Option<EventId> {
     match id {
         LetterId::Event { event_id, .. } => Some(EventId::stored(event_id.as_str())),
         LetterId::Delivery(_) => None,
+    }
+}
+
+pub(super) const fn delivery_id(id: &LetterId) -> Option<i64> {
+    match id {
+        LetterId::Event { .. } => None,
+        LetterId::Delivery(id) => Some(*id),
     }
 }
 
@@ -336,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_holds_events_of_one_outbox_or_one_delivery() {
+    fn a_batch_holds_events_of_one_outbox_or_deliveries() {
         let event = |outbox: &str, id: &str| LetterId::Event {
             outbox: Some(outbox.to_owned()),
             event_id: id.to_owned(),
@@ -352,6 +387,6 @@ mod tests {
 
         let sizes: Vec<usize> = batches(&ids, 2).map(<[LetterId]>::len).collect();
 
-        assert_eq!(sizes, [2, 1, 1, 1, 1]);
+        assert_eq!(sizes, [2, 1, 1, 2]);
     }
 }

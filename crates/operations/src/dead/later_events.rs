@@ -5,79 +5,135 @@
 //! sent events are purged.
 
 use std::cmp::Ordering;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::consumer::aggregate_of;
 use consign_core::delivery::Message;
-use consign_core::event::{EventId, OUTBOX_HEADER};
+use consign_core::event::{Event, OUTBOX_HEADER};
 use consign_core::guard::Guard;
+use consign_core::operation::Operation;
 use consign_core::ports::InboxStore;
-use consign_store::operators::trace::Sought;
 use consign_store::outbox::maintenance::resend::read_sequences;
+use consign_store::record::DeadDeliveryRecord;
+use consign_store::{Inbox, Outbox};
 
-use super::{Letter, LetterId};
+use super::letter::message_of;
 use crate::places::{Receiver, Sender, outbox_header};
-use crate::reconcile::repair::order::EventRank;
+use crate::reconcile::repair::order::{AggregateKey, EventRank};
 
-/// The limits of the search in an outbox. They are low, because a command can requeue thousands of dead letters.
+/// The limits of the search in an outbox, for one batch and for one aggregate. They are low, because a command can
+/// requeue thousands of dead letters.
 const ROWS_SEARCHED_MAX: u32 = 1000;
-const EVENTS_CHECKED_MAX: u32 = 10;
+const EVENTS_CHECKED_MAX: usize = 10;
+/// The number of events whose payloads are in memory at once.
+const EVENTS_READ_MAX: usize = 100;
 
 const NOT_KNOWN: &str = "; it is not known whether later events of its aggregate were applied";
 
-/// Returns what to add to the result of a requeue. That is nothing for a message without an aggregate.
-pub(super) async fn describe(store: &Store, config: &Config, id: &LetterId) -> String {
-    let described = look_up(store, config, id).await;
-    described.unwrap_or_else(|error| format!("{NOT_KNOWN}, because a lookup failed: {error:#}"))
+/// What to add to the result of each requeue, by the dead letter's id.
+type Remarks = HashMap<i64, String>;
+
+/// The message of a dead letter, without its payload.
+struct Requeued {
+    id: i64,
+    message: Message,
+    operation: Option<Operation>,
 }
 
-async fn look_up(store: &Store, config: &Config, id: &LetterId) -> anyhow::Result<String> {
-    let letter = super::find(store, config, id).await?;
-    let (Some(Letter::Delivery(dead)), Some(message)) = (&letter, letter.as_ref().and_then(Letter::message))
-    else {
-        return Ok(String::new());
-    };
-    let consumer = config.consumers.iter().find(|it| it.consumer.name() == dead.consumer);
-    let operation =
-        consumer.and_then(|it| it.interpreter().operation(&message).ok()).map(|(operation, _)| operation);
-    if aggregate_of(operation.as_ref(), &message).is_none() {
-        // Without the operation, the consumer may have a guard that names an aggregate.
-        return Ok(if operation.is_some() { String::new() } else { NOT_KNOWN.into() });
-    }
-    // The marker of a stored push does not show that its handler has applied it.
-    let Some(consumer) = consumer.filter(|it| it.push_to().is_none()) else { return Ok(NOT_KNOWN.into()) };
+/// An event's place among those of its aggregate.
+struct PlacedEvent {
+    aggregate: AggregateKey,
+    rank: EventRank,
+}
 
-    if let Some(version) = operation.as_ref().and_then(|it| it.guard.as_ref()).and_then(Guard::version) {
-        let traced = store.inbox(config)?.trace(&dead.consumer, &message, operation.as_ref()).await?;
-        let applied = traced.progress.and_then(|progress| progress.version).unwrap_or(version);
-        return Ok(match applied.cmp(&version) {
+/// Returns what to add to the results of a batch of requeues. A message without an aggregate gets no remark.
+pub(super) async fn describe(store: &Store, config: &Config, ids: &[i64]) -> Remarks {
+    look_up(store, config, ids).await.unwrap_or_else(|error| {
+        ids.iter().map(|id| (*id, format!("{NOT_KNOWN}, because a lookup failed: {error:#}"))).collect()
+    })
+}
+
+async fn look_up(store: &Store, config: &Config, ids: &[i64]) -> anyhow::Result<Remarks> {
+    let inbox = store.inbox(config)?;
+    let letters = inbox.dead_deliveries_among(ids).await?;
+    let mut remarks: Remarks = letters.iter().map(|letter| (letter.id, NOT_KNOWN.into())).collect();
+
+    for consumer in &config.consumers {
+        let name = consumer.consumer.name();
+        let mut with_version = Vec::new();
+        let mut without_version = Vec::new();
+        for letter in letters.iter().filter(|letter| letter.consumer == name) {
+            let requeued = interpret(&inbox, consumer, letter).await?;
+            let operation = requeued.operation.as_ref();
+            if aggregate_of(operation, &requeued.message).is_none() {
+                // Without the operation, the consumer may have a guard that names an aggregate.
+                if operation.is_some() {
+                    remarks.remove(&letter.id);
+                }
+            } else if let Some(version) = operation.and_then(|it| it.guard.as_ref()).and_then(Guard::version)
+            {
+                with_version.push((requeued, version));
+            } else {
+                without_version.push(requeued);
+            }
+        }
+
+        // The marker of a stored push does not show that its handler has applied it.
+        if consumer.push_to().is_none() {
+            remarks.extend(compare_versions(&inbox, name, &with_version).await?);
+            remarks.extend(search_outboxes(store, config, consumer, &without_version).await?);
+        }
+    }
+    Ok(remarks)
+}
+
+async fn interpret(
+    inbox: &Inbox,
+    consumer: &ConsumerConfig,
+    letter: &DeadDeliveryRecord,
+) -> anyhow::Result<Requeued> {
+    let is_truncated = (letter.payload.len() as u64) < letter.payload_bytes;
+    let whole = if is_truncated { inbox.dead_delivery(letter.id).await? } else { None };
+    let mut message = message_of(whole.as_ref().unwrap_or(letter));
+    let operation = consumer.interpreter().operation(&message).ok().map(|(operation, _)| operation);
+    message.body = Vec::new().into();
+    Ok(Requeued { id: letter.id, message, operation })
+}
+
+async fn compare_versions(inbox: &Inbox, consumer: &str, all: &[(Requeued, i64)]) -> anyhow::Result<Remarks> {
+    if all.is_empty() {
+        return Ok(Remarks::new());
+    }
+    let messages: Vec<_> = all.iter().map(|(it, _)| (&it.message, it.operation.as_ref())).collect();
+    let traced = inbox.trace_all(consumer, &messages).await?;
+
+    let remarks = all.iter().zip(traced).map(|((requeued, version), traced)| {
+        let applied = traced.progress.and_then(|progress| progress.version).unwrap_or(*version);
+        let remark = match applied.cmp(version) {
             Ordering::Greater => {
-                format!(
-                    "; the later version {applied} of its aggregate was applied, so the guard will skip this one"
-                )
+                format!("; the later version {applied} of its aggregate was applied, so the guard will skip this one")
             }
             Ordering::Equal | Ordering::Less => "; no later version of its aggregate was applied".into(),
-        });
-    }
-
-    Ok(find_applied_event(store, config, consumer, &message).await?.map_or_else(
-        || NOT_KNOWN.into(),
-        |later| {
-            format!("; the later event {later:?} of its aggregate was applied, and this one may overwrite it")
-        },
-    ))
+        };
+        (requeued.id, remark)
+    });
+    Ok(remarks.collect())
 }
 
-/// Returns the id of an event that the consumer has applied, and that certainly follows the message's own event.
-async fn find_applied_event(
+/// Names, for each message, an event that the consumer has applied, and that certainly follows the message's own event.
+async fn search_outboxes(
     store: &Store,
     config: &Config,
     consumer: &ConsumerConfig,
-    message: &Message,
-) -> anyhow::Result<Option<String>> {
-    let Some(id) = &message.id else { return Ok(None) };
+    all: &[Requeued],
+) -> anyhow::Result<Remarks> {
+    let mut remarks = Remarks::new();
+    if all.is_empty() || !config.produces() {
+        return Ok(remarks);
+    }
     let receiver = Receiver {
         name: consumer.consumer.name().to_owned(),
         config: Arc::new(config.clone()),
@@ -85,22 +141,19 @@ async fn find_applied_event(
         inbox: store.inbox(config)?,
     };
 
-    for outbox in config.outboxes.iter().filter(|_| config.produces()) {
-        let header = outbox_header(config, &outbox.name);
-        if message.last_header(OUTBOX_HEADER).is_some_and(|named| named != outbox.name) {
+    for outbox in &config.outboxes {
+        let may_be_from_here =
+            |it: &&Requeued| it.message.last_header(OUTBOX_HEADER).is_none_or(|name| name == outbox.name);
+        let letters: Vec<(i64, &str)> = all
+            .iter()
+            .filter(may_be_from_here)
+            .filter_map(|it| Some((it.id, it.message.id.as_deref()?)))
+            .collect();
+        if letters.is_empty() {
             continue;
         }
-        let table = store.outbox(outbox)?;
-        let Some(own) = table.trace(&EventId::stored(id.as_str())).await?.and_then(|row| row.event.ok())
-        else {
-            continue;
-        };
-        let Some(aggregate) = &own.aggregate.id else { continue };
 
-        let searched =
-            table.search(Sought::Aggregate(aggregate), Some(ROWS_SEARCHED_MAX), EVENTS_CHECKED_MAX).await?;
-        let ids: Vec<&str> = searched.events.iter().map(String::as_str).chain([own.id.as_str()]).collect();
-        let sequences = read_sequences(&table, &ids).await?;
+        let table = store.outbox(outbox)?;
         let sender = Sender {
             name: outbox.name.clone(),
             neighbour: None,
@@ -108,20 +161,76 @@ async fn find_applied_event(
             outbox: outbox.clone(),
             store: Ok(table.clone()),
         };
-        let own_rank = EventRank::of(&sender, &own, &sequences);
+        let ids: Vec<&str> = letters.iter().map(|(_, event_id)| *event_id).collect();
+        let own = read_events(&sender, &table, &ids).await?;
+        let own: HashMap<String, PlacedEvent> =
+            own.into_iter().map(|(event, place)| (event.id.to_string(), place)).collect();
+        let applied = find_applied_events(&sender, &table, &receiver, &own).await?;
 
-        for found in searched.events {
-            let row = table.trace(&EventId::stored(found.as_str())).await?;
-            let later = row.and_then(|row| row.event.ok()).filter(|event| {
-                (&event.aggregate.kind, &event.aggregate.id) == (&own.aggregate.kind, &own.aggregate.id)
-                    && !own_rank.may_follow(EventRank::of(&sender, event, &sequences))
-            });
-            let Some((_, Ok(operation))) = later.map(|event| receiver.read(&event, header)) else { continue };
-            let marker = receiver.inbox.marker(&operation).await?;
-            if marker.is_some_and(|marker| marker.event_id.as_ref() == Some(&found)) {
-                return Ok(Some(found));
+        for (id, event_id) in letters {
+            let Some(own) = own.get(event_id) else { continue };
+            let follows =
+                |other: &PlacedEvent| other.aggregate == own.aggregate && !own.rank.may_follow(other.rank);
+            if let Some((later, _)) = applied.iter().find(|(_, other)| follows(other)) {
+                let remark = format!(
+                    "; the later event {later:?} of its aggregate was applied, and this one may overwrite it"
+                );
+                remarks.entry(id).or_insert(remark);
             }
         }
     }
-    Ok(None)
+    Ok(remarks)
+}
+
+/// Returns the ids and places of recent events that the consumer has applied, in the aggregates of the events `own`.
+async fn find_applied_events(
+    sender: &Sender,
+    table: &Outbox,
+    receiver: &Receiver<Inbox>,
+    own: &HashMap<String, PlacedEvent>,
+) -> anyhow::Result<Vec<(String, PlacedEvent)>> {
+    let mut wanted: HashMap<&str, usize> =
+        own.values().map(|it| (it.aggregate.1.as_str(), EVENTS_CHECKED_MAX)).collect();
+    let aggregates: Vec<&str> = wanted.keys().copied().collect();
+    let sent = table.sent_of_aggregates(&aggregates, ROWS_SEARCHED_MAX).await?;
+    let mut candidates = Vec::new();
+    for (event_id, aggregate) in sent.iter().filter(|(event_id, _)| !own.contains_key(event_id)) {
+        if let Some(left @ 1..) = wanted.get_mut(aggregate.as_str()) {
+            *left -= 1;
+            candidates.push(event_id.as_str());
+        }
+    }
+
+    let header = outbox_header(&sender.config, &sender.name);
+    let mut applied = Vec::new();
+    for ids in candidates.chunks(EVENTS_READ_MAX) {
+        let events = read_events(sender, table, ids).await?.into_iter();
+        let with_operation = |(event, place): (Event, PlacedEvent)| {
+            Some((receiver.read(&event, header).1.ok()?, (event.id.to_string(), place)))
+        };
+        let (operations, events): (Vec<Operation>, Vec<_>) = events.filter_map(with_operation).unzip();
+        let markers = receiver.inbox.markers(&operations.iter().collect::<Vec<_>>()).await?;
+        for ((event_id, place), marker) in events.into_iter().zip(markers) {
+            if marker.is_some_and(|marker| marker.event_id.as_ref() == Some(&event_id)) {
+                applied.push((event_id, place));
+            }
+        }
+    }
+    Ok(applied)
+}
+
+/// Reads those of the events that exist and have an aggregate.
+async fn read_events(
+    sender: &Sender,
+    table: &Outbox,
+    ids: &[&str],
+) -> anyhow::Result<Vec<(Event, PlacedEvent)>> {
+    let rows = table.revisit(ids).await?;
+    let sequences = read_sequences(table, ids).await?;
+    let with_place = |event: Event| {
+        let aggregate = (event.aggregate.kind.clone(), event.aggregate.id.clone()?);
+        let rank = EventRank::of(sender, &event, &sequences);
+        Some((event, PlacedEvent { aggregate, rank }))
+    };
+    Ok(rows.into_iter().map(|row| row.event).filter_map(with_place).collect())
 }

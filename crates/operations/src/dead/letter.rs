@@ -225,15 +225,7 @@ impl Letter {
     /// Rebuilds the message that the consumer would receive after a requeue.
     pub fn message(&self) -> Option<Message> {
         let Self::Delivery(delivery) = self else { return None };
-        Some(Message {
-            id: delivery.message_id.clone(),
-            message_type: delivery.message_type.clone(),
-            headers: delivery.headers.clone(),
-            body: delivery.payload.clone(),
-            delivery_count: 1,
-            source: delivery.source.clone(),
-            ..Message::default()
-        })
+        Some(message_of(delivery))
     }
 
     pub fn payload(&self) -> Option<Payload<'_>> {
@@ -245,6 +237,18 @@ impl Letter {
             }
             Self::Delivery(delivery) => Some(Payload::new(&delivery.payload, delivery.payload_bytes)),
         }
+    }
+}
+
+pub(super) fn message_of(delivery: &DeadDeliveryRecord) -> Message {
+    Message {
+        id: delivery.message_id.clone(),
+        message_type: delivery.message_type.clone(),
+        headers: delivery.headers.clone(),
+        body: delivery.payload.clone(),
+        delivery_count: 1,
+        source: delivery.source.clone(),
+        ..Message::default()
     }
 }
 

@@ -57,7 +57,7 @@ impl<D: Backend> Inbox<D> {
             async move {
                 let Some(mut conflict) = find_undecided(session, id).await? else { return Ok(false) };
                 // A message older than the purge cut-off would become a dead letter, so exempt this one.
-                cutoff::add_release(session, &conflict.consumer, &mut conflict.headers).await?;
+                cutoff::add_releases(session, &conflict.consumer, vec![&mut conflict.headers]).await?;
                 // The consumer's guard and the id of a push recognize a deliberate second operation by this header.
                 conflict.headers.retain(|(name, _)| name != REPROCESSED_HEADER);
                 conflict.headers.push((REPROCESSED_HEADER.into(), "1".into()));

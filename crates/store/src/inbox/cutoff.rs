@@ -114,18 +114,30 @@ pub(super) async fn announce_cutoff(
     Ok(())
 }
 
-/// Adds the header that exempts a requeued message from the cut-off, if the message needs it.
-pub(super) async fn add_release(
+/// Adds the header that exempts a requeued message from the cut-off, to those messages of `consumer` that need it.
+pub(super) async fn add_releases(
     session: &mut Session<'_>,
     consumer: &str,
-    headers: &mut Headers,
+    all_headers: Vec<&mut Headers>,
 ) -> Result<(), UnitError> {
-    let mut message = Message { headers: headers.clone(), ..Message::default() };
-    if event_time(&message).is_some()
-        && let Some(cutoff) = select(session, consumer).await?
-        && precedes(&message, cutoff)
-    {
-        release(&mut message, release_time(session, cutoff).await?);
+    let mut dated = Vec::new();
+    for headers in all_headers {
+        let message = Message { headers: headers.clone(), ..Message::default() };
+        dated.extend(event_time(&message).map(|_| (message, headers)));
+    }
+    if dated.is_empty() {
+        return Ok(());
+    }
+
+    let Some(cutoff) = select(session, consumer).await? else { return Ok(()) };
+    dated.retain(|(message, _)| precedes(message, cutoff));
+    if dated.is_empty() {
+        return Ok(());
+    }
+
+    let time = release_time(session, cutoff).await?;
+    for (mut message, headers) in dated {
+        release(&mut message, time);
         *headers = message.headers;
     }
     Ok(())

@@ -4,6 +4,8 @@
 //! use the broker: it parks the message in the database, where the consumer finds it. `record.rs` writes the dead
 //! letters.
 
+use std::collections::{BTreeSet, HashMap};
+
 use consign_core::json::Json;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -20,8 +22,11 @@ use crate::operators::audit;
 use crate::operators::criteria::{Criteria, EXAMINED_MAX, Page};
 use crate::operators::record::draft::{AuditDraft, ParkedDraft};
 use crate::operators::record::{Audit, DeadDeliveryRecord, DeadFilter, LIST_PAYLOAD_BYTES};
-use crate::sql::{DEAD_DELIVERY_EDGE, DEAD_DELIVERY_LOCK, DEAD_DELIVERY_RESOLVE, DEAD_DELIVERY_SELECT, File};
+use crate::sql::{DEAD_DELIVERY_EDGE, DEAD_DELIVERY_LOCK, DEAD_DELIVERY_RESOLVE, DEAD_DELIVERY_SELECT};
 use crate::table::numbers::{count, micros};
+
+/// The payload bytes that a batch reads of each dead letter, which bounds its memory.
+const BATCH_PAYLOAD_BYTES: i32 = 64 * 1024;
 
 impl<D: Backend> Inbox<D> {
     /// Returns the matching dead letters, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].
@@ -63,57 +68,89 @@ impl<D: Backend> Inbox<D> {
 
     /// Returns one dead letter with its full payload.
     pub async fn dead_delivery(&self, id: i64) -> Result<Option<DeadDeliveryRecord>, StoreError> {
+        Ok(self.read_dead_deliveries(&[id], WHOLE_PAYLOAD).await?.pop())
+    }
+
+    /// Returns those of the dead letters that exist, with payloads truncated to 64 KiB.
+    pub async fn dead_deliveries_among(&self, ids: &[i64]) -> Result<Vec<DeadDeliveryRecord>, StoreError> {
+        self.read_dead_deliveries(ids, BATCH_PAYLOAD_BYTES).await
+    }
+
+    async fn read_dead_deliveries(
+        &self,
+        ids: &[i64],
+        bytes_max: i32,
+    ) -> Result<Vec<DeadDeliveryRecord>, StoreError> {
+        let text = Sql::own_with_flags(self.store().dialect(), DEAD_DELIVERY_SELECT, [(Flag::ID, true)]);
+        let select = query(&text).list("ids", ids).set("bytes_max", bytes_max).set("limit", ids.len() as u64);
         let reading = self.store().read(move |session| {
             async move {
-                Ok(find(session, DEAD_DELIVERY_SELECT, id)
-                    .await?
-                    .as_ref()
-                    .map(decode_dead_letter)
-                    .transpose()?)
+                let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
+                Ok(rows.iter().map(decode_dead_letter).collect::<Result<_, _>>()?)
             }
             .boxed()
         });
         reading.await
     }
 
-    /// Parks a dead letter for immediate processing and resets its attempts. Returns false if it is unknown
-    /// or already resolved.
+    /// Parks dead letters for immediate processing, in the order of `ids`, and resets their attempts. Returns the ids of
+    /// those that were unresolved.
     ///
-    /// The consumer applies the message even if it is older than the cut-off of a marker purge. Fails with
-    /// [`StoreError::Data`] if the record holds only part of the message. An error changes nothing.
-    pub async fn requeue_dead_delivery(&self, id: i64, audit: &Audit) -> Result<bool, StoreError> {
+    /// The consumer applies a message even if it is older than the cut-off of a marker purge. Fails with
+    /// [`StoreError::Data`] if a record holds only part of its message. An error changes nothing.
+    pub async fn requeue_dead_deliveries(&self, ids: &[i64], audit: &Audit) -> Result<Vec<i64>, StoreError> {
         let audit = audit.clone();
+        let ids = ids.to_vec();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let Some(row) = find(session, DEAD_DELIVERY_LOCK, id).await? else { return Ok(false) };
-                let mut dead = decode_dead_letter(&row)?;
-                if dead.resolved_at.is_some() {
-                    return Ok(false);
+                let mut letters = lock_unresolved(session, &ids, BATCH_PAYLOAD_BYTES).await?;
+                letters.sort_by(|one, other| one.record.consumer.cmp(&other.record.consumer));
+                let go_together = |one: &LockedLetter, other: &LockedLetter| {
+                    one.record.consumer == other.record.consumer && one.is_whole() && other.is_whole()
+                };
+                for group in letters.chunk_by_mut(go_together) {
+                    if group[0].is_whole() {
+                        let drafts = draft_requeues(session, group).await?;
+                        parking::insert_all(session, &drafts).await?;
+                        continue;
+                    }
+                    // Only one large payload is in memory at a time.
+                    let mut whole = lock_unresolved(session, &[group[0].record.id], WHOLE_PAYLOAD).await?;
+                    for draft in draft_requeues(session, &mut whole).await? {
+                        parking::insert(session, &draft).await?;
+                    }
                 }
-                // Exempt an old message from the purge cut-off, or the consumer would reject it again.
-                cutoff::add_release(session, &dead.consumer, &mut dead.headers).await?;
-                let parked = ParkedDraft::requeued(&dead)?;
-                require_exact_id(&parked, &row)?;
-                parking::insert(session, &parked).await?;
-                resolve(session, &dead, "requeued", &audit, "dead_delivery_requeue").await
+                resolve(session, &letters, "requeued", &audit, "dead_delivery_requeue").await
             }
             .boxed()
         });
         unit.await
     }
 
-    /// Marks a dead letter as discarded. Returns false if it is unknown or already resolved.
-    pub async fn discard_dead_delivery(&self, id: i64, audit: &Audit) -> Result<bool, StoreError> {
+    /// Marks dead letters as discarded. Returns the ids of those that were unresolved.
+    pub async fn discard_dead_deliveries(&self, ids: &[i64], audit: &Audit) -> Result<Vec<i64>, StoreError> {
         let audit = audit.clone();
+        let ids = ids.to_vec();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let Some(row) = find(session, DEAD_DELIVERY_LOCK, id).await? else { return Ok(false) };
-                resolve(session, &decode_dead_letter(&row)?, "discarded", &audit, "dead_delivery_discard")
-                    .await
+                let letters = lock_unresolved(session, &ids, 0).await?;
+                resolve(session, &letters, "discarded", &audit, "dead_delivery_discard").await
             }
             .boxed()
         });
         unit.await
+    }
+}
+
+/// An unresolved dead letter whose row the transaction has locked.
+struct LockedLetter {
+    record: DeadDeliveryRecord,
+    digest: String,
+}
+
+impl LockedLetter {
+    fn is_whole(&self) -> bool {
+        self.record.payload.len() as u64 == self.record.payload_bytes
     }
 }
 
@@ -139,16 +176,48 @@ async fn list(session: &mut Session<'_>, filter: &DeadFilter) -> Result<Vec<Dead
     Ok(rows.iter().map(decode_dead_letter).collect::<Result<_, _>>()?)
 }
 
-/// Reads one dead letter with its full payload, by the statement `file`.
-async fn find(session: &mut Session<'_>, file: File, id: i64) -> Result<Option<Row>, UnitError> {
-    let select = query(&session.own_with_flags(file, [(Flag::ID, true)])).set("id", id).set("limit", 1);
-    select.set("bytes_max", WHOLE_PAYLOAD).fetch_optional(session).await.map_err(with_migration_advice)
+/// Locks the dead letters, and returns the unresolved ones in the order of `ids`, each once.
+async fn lock_unresolved(
+    session: &mut Session<'_>,
+    ids: &[i64],
+    bytes_max: i32,
+) -> Result<Vec<LockedLetter>, UnitError> {
+    let ascending: BTreeSet<i64> = ids.iter().copied().collect();
+    let select = query(&session.own(DEAD_DELIVERY_LOCK)).list("ids", ascending).set("bytes_max", bytes_max);
+    let mut letters = HashMap::new();
+    for row in select.fetch_all(session).await.map_err(with_migration_advice)? {
+        let record = decode_dead_letter(&row)?;
+        if record.resolved_at.is_none() {
+            letters.insert(record.id, LockedLetter { record, digest: row.get("content_digest")? });
+        }
+    }
+    Ok(ids.iter().filter_map(|id| letters.remove(id)).collect())
+}
+
+/// Returns the parked rows for dead letters of one consumer.
+async fn draft_requeues(
+    session: &mut Session<'_>,
+    letters: &mut [LockedLetter],
+) -> Result<Vec<ParkedDraft>, UnitError> {
+    let Some(consumer) = letters.first().map(|letter| letter.record.consumer.clone()) else {
+        return Ok(Vec::new());
+    };
+    // Exempt old messages from the purge cut-off, or the consumer would reject them again.
+    let headers = letters.iter_mut().map(|letter| &mut letter.record.headers).collect();
+    cutoff::add_releases(session, &consumer, headers).await?;
+
+    let draft = |letter: &LockedLetter| {
+        let parked = ParkedDraft::requeued(&letter.record)?;
+        require_exact_id(&parked, &letter.digest)?;
+        Ok(parked)
+    };
+    letters.iter().map(draft).collect()
 }
 
 /// Fails if the database replaced characters of the message id, which could then give another message's key.
-fn require_exact_id(parked: &ParkedDraft, row: &Row) -> Result<(), UnitError> {
+fn require_exact_id(parked: &ParkedDraft, stored_digest: &str) -> Result<(), UnitError> {
     let is_replaced = parked.message.id.as_ref().is_some_and(|id| id.contains(char::REPLACEMENT_CHARACTER));
-    if is_replaced && !parked.identity.digests.contains(&row.get("content_digest")?) {
+    if is_replaced && !parked.identity.digests.iter().any(|digest| digest == stored_digest) {
         let reason = "the message id contained NUL, which this database cannot store: discard the dead letter, \
                       and resend the message with another id";
         return Err(StoreError::Data(reason.into()).into());
@@ -178,20 +247,28 @@ fn decode_dead_letter(row: &Row) -> Result<DeadDeliveryRecord, sqlx::Error> {
     })
 }
 
-/// Marks the dead letter as resolved and writes the audit row. Returns false if it was resolved already.
+/// Marks the dead letters as resolved, writes their audit rows, and returns their ids.
 async fn resolve(
     session: &mut Session<'_>,
-    dead: &DeadDeliveryRecord,
+    letters: &[LockedLetter],
     resolution: &'static str,
     audit: &Audit,
     action: &'static str,
-) -> Result<bool, UnitError> {
-    let update = query(&session.own(DEAD_DELIVERY_RESOLVE)).set("resolution", resolution).set("id", dead.id);
-    if update.execute(session).await.map_err(with_migration_advice)? == 0 {
-        return Ok(false);
+) -> Result<Vec<i64>, UnitError> {
+    let ids: Vec<i64> = letters.iter().map(|letter| letter.record.id).collect();
+    let update = query(&session.own(DEAD_DELIVERY_RESOLVE)).set("resolution", resolution).list("ids", &ids);
+    let changed = update.execute(session).await.map_err(with_migration_advice)?;
+    if changed != ids.len() as u64 {
+        let wanted = ids.len();
+        let reason = format!("resolving dead letters changed {changed} rows instead of {wanted}");
+        return Err(StoreError::Mismatch(reason).into());
     }
-    let message = dead.message_id.as_deref().unwrap_or_default();
-    let subject = format!("dead delivery {}: {} {message}", dead.id, dead.consumer);
-    audit::insert(session, &AuditDraft::new(audit, action, &subject)).await?;
-    Ok(true)
+
+    let entry = |LockedLetter { record, .. }: &LockedLetter| {
+        let message = record.message_id.as_deref().unwrap_or_default();
+        AuditDraft::new(audit, action, &format!("dead delivery {}: {} {message}", record.id, record.consumer))
+    };
+    let entries: Vec<AuditDraft> = letters.iter().map(entry).collect();
+    audit::insert_all(session, &entries).await?;
+    Ok(ids)
 }

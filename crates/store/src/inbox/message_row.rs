@@ -4,6 +4,8 @@
 //! and uses a later one if a different message has taken the earlier ones; see
 //! `operators/record/draft/identity.rs`.
 
+use std::collections::HashSet;
+
 use futures_util::future::BoxFuture;
 
 use crate::driver::failure::with_migration_advice;
@@ -24,12 +26,7 @@ pub(super) struct MessageRow<'a> {
 impl MessageRow<'_> {
     /// Returns the message's row, if it has one.
     pub(super) async fn find(&self, session: &mut Session<'_>) -> Result<Option<Row>, UnitError> {
-        let select = query(&session.own(self.select)).set("consumer", self.consumer);
-        let select = select.list("keys", &self.identity.digests);
-        let mut rows = StoredMessages::new();
-        for row in select.fetch_all(session).await.map_err(with_migration_advice)? {
-            rows.insert(row.get("content_digest")?, (read_envelope(&row)?, row));
-        }
+        let mut rows = read_rows(session, self.select, self.consumer, &[self.identity]).await?;
         let digest = self.identity.find(&rows).map(|(digest, _)| digest.to_owned());
         Ok(digest.and_then(|digest| rows.remove(&digest)).map(|(_, row)| row))
     }
@@ -61,6 +58,50 @@ impl MessageRow<'_> {
             Ok(unique.clone())
         })
     }
+}
+
+/// Like [`MessageRow::write`] for many messages, in the usual case that each can have its first digest. `upsert` gets
+/// those as the list `:digest`. Otherwise this writes nothing, and returns false.
+pub(super) async fn write_under_first_digests(
+    session: &mut Session<'_>,
+    select: File,
+    consumer: &str,
+    identities: &[&MessageIdentity],
+    upsert: Query,
+) -> Result<bool, UnitError> {
+    let digests: Vec<&str> = identities.iter().map(|identity| identity.digests[0].as_str()).collect();
+    // PostgreSQL refuses a statement that writes one row twice.
+    if digests.iter().collect::<HashSet<_>>().len() < digests.len() {
+        return Ok(false);
+    }
+
+    session.run("SAVEPOINT consign_messages").await?;
+    upsert.list("digest", digests).execute(session).await.map_err(with_migration_advice)?;
+    let rows = read_rows(session, select, consumer, identities).await?;
+    let has_first_digest = |identity: &&MessageIdentity| {
+        identity.find(&rows).is_some_and(|(digest, _)| digest == identity.digests[0])
+    };
+    let is_written = identities.iter().all(has_first_digest);
+    if !is_written {
+        session.run("ROLLBACK TO SAVEPOINT consign_messages").await?;
+    }
+    Ok(is_written)
+}
+
+/// Reads the rows that have any digest of these messages.
+async fn read_rows(
+    session: &mut Session<'_>,
+    select: File,
+    consumer: &str,
+    identities: &[&MessageIdentity],
+) -> Result<StoredMessages<Row>, UnitError> {
+    let digests: Vec<&String> = identities.iter().flat_map(|identity| &identity.digests).collect();
+    let select = query(&session.own(select)).set("consumer", consumer).list("keys", digests);
+    let mut rows = StoredMessages::new();
+    for row in select.fetch_all(session).await.map_err(with_migration_advice)? {
+        rows.insert(row.get("content_digest")?, (read_envelope(&row)?, row));
+    }
+    Ok(rows)
 }
 
 pub(super) fn read_envelope(row: &Row) -> Result<Envelope, sqlx::Error> {

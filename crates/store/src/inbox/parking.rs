@@ -23,7 +23,7 @@ use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
-use crate::inbox::message_row::MessageRow;
+use crate::inbox::message_row::{MessageRow, write_under_first_digests};
 use crate::inbox::record::check_packet;
 use crate::operators::record::draft::identity::MessageIdentity;
 use crate::operators::record::draft::{ParkedDraft, reason_of, reason_word};
@@ -136,17 +136,13 @@ impl<D: Backend> Parking for Inbox<D> {
         self.store().list(select, holder).await
     }
 
-    /// Deletes a parked message. Returns false if it is no longer leased under this token.
-    async fn unpark(&self, id: i64, lease_token: &str) -> Result<bool, StoreError> {
-        let token = lease_token.to_owned();
+    async fn unpark(&self, ids: &[i64], lease_token: &str) -> Result<usize, StoreError> {
+        let delete =
+            query(&Sql::own(self.store().dialect(), UNPARK)).list("ids", ids).set("token", lease_token);
         let unit = self.store().transact(Purpose::General, move |session| {
-            async move {
-                let delete = query(&session.own(UNPARK)).set("id", id).set("token", &token);
-                Ok(delete.execute(session).await.map_err(with_migration_advice)? == 1)
-            }
-            .boxed()
+            async move { delete.execute(session).await.map_err(with_migration_advice) }.boxed()
         });
-        unit.await
+        Ok(usize::try_from(unit.await?).unwrap_or(usize::MAX))
     }
 
     /// Ends the lease of a message that stays parked.
@@ -245,24 +241,37 @@ pub(super) async fn insert(session: &mut Session<'_>, draft: &ParkedDraft) -> Re
     check_packet(session, &draft.message).await?;
     let upsert = session.own(PARK);
     let row = MessageRow { select: PARKED_FIND, consumer: &draft.consumer, identity: &draft.identity };
-    row.write(session, &|| bind_parked(&upsert, draft)).await.map(drop)
+    row.write(session, &|| bind_parked(&upsert, std::slice::from_ref(draft))).await.map(drop)
 }
 
-fn bind_parked(upsert: &Sql, draft: &ParkedDraft) -> Query {
+/// Like [`insert`] for several messages of one consumer, in their order. Each must be far below the server's packet limit.
+pub(super) async fn insert_all(session: &mut Session<'_>, drafts: &[ParkedDraft]) -> Result<(), UnitError> {
+    let Some(first) = drafts.first() else { return Ok(()) };
+    let upsert = bind_parked(&session.own(PARK), drafts);
+    let identities: Vec<&MessageIdentity> = drafts.iter().map(|draft| &draft.identity).collect();
+    if !write_under_first_digests(session, PARKED_FIND, &first.consumer, &identities, upsert).await? {
+        for draft in drafts {
+            insert(session, draft).await?;
+        }
+    }
+    Ok(())
+}
+
+fn bind_parked(upsert: &Sql, drafts: &[ParkedDraft]) -> Query {
     query(upsert)
-        .set("consumer", &draft.consumer)
-        .set("key", &draft.key)
-        .set("message_id", &draft.message.id)
-        .set("message_type", &draft.message.message_type)
-        .set("source", Bind::lossy(&draft.message.source))
-        .set("headers", &draft.message.headers)
-        .set("payload", &draft.message.body[..])
-        .set("reason", reason_word(draft.reason))
-        .set("detail", Bind::lossy(&draft.detail))
-        .set("attempts", draft.attempts)
-        .set("aggregate", &draft.aggregate)
-        .set("version", draft.version)
-        .set("delay", draft.delay_micros)
+        .list("consumer", drafts.iter().map(|draft| &draft.consumer))
+        .list("key", drafts.iter().map(|draft| &draft.key))
+        .list("message_id", drafts.iter().map(|draft| &draft.message.id))
+        .list("message_type", drafts.iter().map(|draft| &draft.message.message_type))
+        .list("source", drafts.iter().map(|draft| Bind::lossy(&draft.message.source)))
+        .list("headers", drafts.iter().map(|draft| &draft.message.headers))
+        .list("payload", drafts.iter().map(|draft| &draft.message.body[..]))
+        .list("reason", drafts.iter().map(|draft| reason_word(draft.reason)))
+        .list("detail", drafts.iter().map(|draft| Bind::lossy(&draft.detail)))
+        .list("attempts", drafts.iter().map(|draft| draft.attempts))
+        .list("aggregate", drafts.iter().map(|draft| &draft.aggregate))
+        .list("version", drafts.iter().map(|draft| draft.version))
+        .list("delay", drafts.iter().map(|draft| draft.delay_micros))
 }
 
 pub(super) async fn delete(session: &mut Session<'_>, id: i64) -> Result<(), UnitError> {

@@ -44,8 +44,6 @@ pub struct ReplayEvent {
 pub struct ReplayPage {
     /// The selected events, in scan order.
     pub chosen: Vec<ReplayEvent>,
-    /// The position of the last row read.
-    pub last: Option<String>,
-    /// Whether more rows may follow.
-    pub more: bool,
+    /// The position after which the scan continues; `None` if it is complete.
+    pub next: Option<String>,
 }

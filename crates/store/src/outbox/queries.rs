@@ -12,7 +12,8 @@
 
 use crate::driver::database::Backend;
 use crate::driver::rendered::Sql;
-use crate::driver::session::{Query, query};
+use crate::driver::session::{Query, Session, query};
+use crate::driver::unit::UnitError;
 use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
@@ -37,5 +38,17 @@ impl<D: Backend> Outbox<D> {
         flags: impl IntoIterator<Item = (Flag, bool)>,
     ) -> Query {
         query(&Sql::with_flags(self.dialect(), file, &prepared.names, &prepared.shape, flags)).searching()
+    }
+
+    /// Returns whether an index of all rows starts with the column that has this standard name.
+    pub(in crate::outbox) async fn has_index_on(
+        &self,
+        session: &mut Session<'_>,
+        column: &str,
+    ) -> Result<bool, UnitError> {
+        let mapping = self.mapping();
+        let actual = mapping.names()[column].as_str().to_ascii_lowercase();
+        let indexes = session.indexes(mapping.table()).await?;
+        Ok(indexes.iter().any(|index| !index.partial && index.columns().first() == Some(&actual)))
     }
 }

@@ -82,6 +82,7 @@ mod publications;
 mod race;
 mod rejected_rows;
 mod round_trips;
+mod rows_read;
 mod site;
 mod source_table;
 mod sql_injection;

@@ -5,19 +5,24 @@ use std::time::Duration;
 use consign_conformance::store::request::{claim, settle};
 use consign_conformance::store::settlement::sent;
 use consign_conformance::waiting::eventually;
+use consign_core::ports::{DeadDelivery, InboxStore};
 use consign_core::settle::Settled;
 use consign_store::mapping::OutboxMapping;
+use consign_store::record::DeadFilter;
 use consign_store::{Database, PayloadColumn, Schema, postgres};
 use consign_testkit::postgres::TestDatabase;
 use consign_testkit::servers::proxied;
 use consign_testkit::waiting::PATIENCE;
 
-use crate::site::{Place, Site, outbox_on};
+use crate::operators::ada;
+use crate::operators::parked::message;
+use crate::site::{Place, Site, inbox_on, outbox_on};
 
 on!(mysql, postgres:
     reading_the_layout_of_an_outbox_takes_few_round_trips,
     postponing_events_with_different_delays_takes_few_round_trips,
     settling_the_events_of_many_small_claims_takes_few_round_trips,
+    requeueing_and_discarding_deliveries_takes_few_round_trips,
 );
 on!(postgres: a_claim_takes_four_round_trips);
 
@@ -100,6 +105,28 @@ async fn settling_the_events_of_many_small_claims_takes_few_round_trips(place: P
     let count = proxy.round_trips() - before;
     assert!((1..=20).contains(&count), "{count}");
     assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'").await, 40);
+}
+
+async fn requeueing_and_discarding_deliveries_takes_few_round_trips(place: Place) {
+    let site = Site::migrated(place).await;
+    let (proxy, open) = site.behind_proxy().await;
+    let inbox = inbox_on(open(1));
+    for id in 0..200 {
+        let message = message(&format!("e{id}"));
+        let dead = DeadDelivery { consumer: "c", business_key: None, message: &message, reason: "failed" };
+        inbox.record_dead(&dead).await.unwrap();
+    }
+    let letters = inbox.dead_deliveries(&DeadFilter { limit: 200, ..DeadFilter::default() }).await.unwrap();
+    let ids: Vec<i64> = letters.iter().map(|letter| letter.id).collect();
+    let (first, second) = ids.split_at(100);
+    let before = proxy.round_trips();
+
+    assert_eq!(inbox.requeue_dead_deliveries(first, &ada()).await.unwrap(), first);
+    assert_eq!(inbox.discard_dead_deliveries(second, &ada()).await.unwrap(), second);
+
+    // A new connection prepares each statement first.
+    let count = proxy.round_trips() - before;
+    assert!((1..=70).contains(&count), "{count}");
 }
 
 async fn a_claim_takes_four_round_trips(place: Place) {

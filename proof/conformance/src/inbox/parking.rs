@@ -45,7 +45,7 @@ async fn due<F: InboxFixture>(fixture: &F, consumer: &str) -> Vec<ParkedDelivery
 }
 
 async fn unpark<F: InboxFixture>(fixture: &F, delivery: &ParkedDelivery) -> bool {
-    fixture.store().unpark(delivery.id, &delivery.lease_token).await.expect("the unpark succeeds")
+    fixture.store().unpark(&[delivery.id], &delivery.lease_token).await.expect("the unpark succeeds") == 1
 }
 
 /// Only the holder of the lease can remove a parked message.
@@ -74,7 +74,7 @@ pub async fn a_parked_delivery_is_returned_unchanged_to_one_lease_holder<F: Inbo
     headers.sort();
     assert_eq!(headers, [message.headers[1].clone(), message.headers[0].clone()]);
     assert_eq!(delivery.reason, ParkReason::Retry);
-    assert_eq!(fixture.store().unpark(delivery.id, "another token").await, Ok(false));
+    assert_eq!(fixture.store().unpark(&[delivery.id], "another token").await, Ok(0));
     assert!(unpark(&fixture, delivery).await);
     assert!(!unpark(&fixture, delivery).await, "the delivery is already removed");
 }

@@ -135,7 +135,7 @@ impl WorkerContext for Environment {
         match *news {
             News::Processed { operation, processed, .. } => state.processed(operation, processed),
             // Ignored: the queue tracks acks itself, and every decodable message here is also readable.
-            News::Acknowledged { .. } | News::Unread { .. } => {}
+            News::Acknowledged | News::Unread { .. } => {}
             News::Refused { operation, error, .. } => {
                 let fact = state.fact_of_operation(operation);
                 if let (ProcessError::Gap { expected, version, .. }, Some(number)) = (error, fact) {

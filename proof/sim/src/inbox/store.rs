@@ -186,18 +186,22 @@ impl Parking for SimInbox {
         .await
     }
 
-    async fn unpark(&self, id: i64, lease_token: &str) -> Result<bool, StoreError> {
+    async fn unpark(&self, ids: &[i64], lease_token: &str) -> Result<usize, StoreError> {
         self.change(|state| {
             let checks_lease = state.guards(StoreGuard::UnparkLease);
-            let Some(row) = state.tables.unpark(id, lease_token, checks_lease) else {
-                let taken = state.tables.parked.iter().any(|row| row.id == id && row.lease.is_some());
-                state.log.met.meet_if(taken, Met::ParkedLeaseLost);
-                return false;
-            };
-            let fact = state.fact_of(row.message.id.as_deref());
-            state.note("is unparked", fact, 0);
-            state.check_gone(fact, "a parked delivery was removed");
-            true
+            let mut deleted = 0;
+            for &id in ids {
+                let Some(row) = state.tables.unpark(id, lease_token, checks_lease) else {
+                    let taken = state.tables.parked.iter().any(|row| row.id == id && row.lease.is_some());
+                    state.log.met.meet_if(taken, Met::ParkedLeaseLost);
+                    continue;
+                };
+                let fact = state.fact_of(row.message.id.as_deref());
+                state.note("is unparked", fact, 0);
+                state.check_gone(fact, "a parked delivery was removed");
+                deleted += 1;
+            }
+            deleted
         })
         .await
     }

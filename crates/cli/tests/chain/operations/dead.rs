@@ -23,6 +23,7 @@ on_both! {
     operators_are_warned_that_an_event_may_have_been_sent
 }
 super::on_sqlite! {
+    a_delivery_that_cannot_be_requeued_does_not_hold_back_its_batch
     an_event_is_discarded_and_never_sent
     a_filtered_requeue_is_a_dry_run_until_confirmed
     outboxes_are_selected_by_name
@@ -133,6 +134,21 @@ async fn status_shows_the_wait_for_the_order_and_a_requeue_names_the_later_event
     let id = ids(&deployment, &[]).pop().unwrap();
     let requeued = run_command(&["dead", "requeue", &id], &deployment.config).unwrapped();
     assert!(requeued.mentions("the later event \"e-2\" of its aggregate was applied"), "{}", requeued.stdout);
+}
+
+async fn a_delivery_that_cannot_be_requeued_does_not_hold_back_its_batch(deployment: Deployment) {
+    let everything = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.dead_letter_orders(1..=3).await;
+    drain(everything).await;
+    deployment.run("UPDATE consign_dead_delivery SET payload_bytes = 999 WHERE message_id = 'dead-2'").await;
+
+    let result = run_json(&["dead", "requeue", "--all", "--yes"], &deployment.config, 1);
+
+    assert_eq!(result["requeued"].as_array().unwrap().len(), 2, "{result}");
+    assert_contains(&result["failed"].to_string(), &["of the message's 999 bytes"]);
+    let left = list(&deployment, &[]);
+    assert_eq!(left.iter().map(|letter| &letter["message_id"]).collect::<Vec<_>>(), ["dead-2"]);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 2);
 }
 
 async fn a_dead_delivery_is_discarded_and_stays_in_its_table(deployment: Deployment) {

@@ -376,8 +376,8 @@ impl Parking for Memory {
         Ok(self.state().holders.clone())
     }
 
-    async fn unpark(&self, _: i64, _: &str) -> Result<bool, StoreError> {
-        self.step(Step::Unpark).map(|()| true)
+    async fn unpark(&self, ids: &[i64], _: &str) -> Result<usize, StoreError> {
+        self.step(Step::Unpark).map(|()| ids.len())
     }
 }
 

@@ -104,7 +104,7 @@ impl WorkerContext for Process {
     fn tell(&self, news: &News<'_>) {
         self.note(match news {
             News::Processed { processed, .. } => format!("processed: {processed:?}"),
-            News::Acknowledged { .. } => "acknowledged".into(),
+            News::Acknowledged => "acknowledged".into(),
             News::Refused { error, .. } => format!("refused: {error}"),
             News::InHand { rows, tries, .. } => format!("unacknowledged: {rows} after {tries} tries"),
             News::Parking { reason, attempts, .. } => {

@@ -21,7 +21,7 @@ use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::attempts::has_inline_columns;
 use crate::outbox::relay::claim::decode_row;
 use crate::outbox::row::StoredRow;
-use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SCAN, EVENT_SEARCH, EVENT_TRACE};
+use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SCAN, EVENT_SEARCH, EVENT_TRACE, SENT_OF_AGGREGATES};
 use crate::table::mapping::STATUSES;
 
 impl<D: Backend> Outbox<D> {
@@ -96,11 +96,7 @@ impl<D: Backend> Outbox<D> {
         let outbox = self.without_backend_type();
         let reading = self.store().read(move |session| {
             async move {
-                let mapping = outbox.mapping();
-                let actual = mapping.names()[column].as_str().to_ascii_lowercase();
-                let indexes = session.indexes(mapping.table()).await?;
-                let indexed =
-                    indexes.iter().any(|index| !index.partial && index.columns().first() == Some(&actual));
+                let indexed = outbox.has_index_on(session, column).await?;
 
                 let mut found = SearchHits::default();
                 let wanted = limit.saturating_add(1);
@@ -131,6 +127,33 @@ impl<D: Backend> Outbox<D> {
                     }
                 }
                 Ok(found.keep_newest(limit))
+            }
+            .boxed()
+        });
+        reading.await
+    }
+
+    /// Returns the ids of sent events of these aggregates, each with its aggregate id, the newest first. It examines
+    /// only the newest `depth` sent events: those of the aggregates if an index allows that, and otherwise of all.
+    pub async fn sent_of_aggregates(
+        &self,
+        aggregates: &[&str],
+        depth: u32,
+    ) -> Result<Vec<(String, String)>, StoreError> {
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.sent_of_aggregates(aggregates, depth).await;
+        }
+
+        let prepared = self.prepared().await?;
+        let aggregates: Vec<String> = aggregates.iter().map(|id| (*id).to_owned()).collect();
+        let outbox = self.without_backend_type();
+        let reading = self.store().read(move |session| {
+            async move {
+                let flags = [(Flag::INDEXED, outbox.has_index_on(session, "aggregate_id").await?)];
+                let select = outbox.search_query(SENT_OF_AGGREGATES, &prepared, flags);
+                let rows = select.list("keys", aggregates).set("depth", depth).fetch_all(session).await?;
+                let decode = |row: &Row| Ok((prepared.ids.read(row, "event_id")?, row.get("aggregate_id")?));
+                rows.iter().map(decode).collect()
             }
             .boxed()
         });

@@ -276,6 +276,20 @@ impl KeptRows {
         })
     }
 
+    pub(crate) fn sent_of_aggregates<'a>(
+        &'a self,
+        aggregates: &'a [&'a str],
+        depth: u32,
+    ) -> StoreFuture<'a, Vec<(String, String)>> {
+        Box::pin(async move {
+            let mut found = self.retries().sent_of_aggregates(aggregates, depth).await?;
+            if FieldOrigin::of(&self.source.table, "aggregate_id").is_some() {
+                found.extend(self.view.sent_of_aggregates(aggregates, depth).await?);
+            }
+            Ok(found)
+        })
+    }
+
     pub(crate) fn count<'a>(&'a self, criteria: &'a Criteria, newest_first: bool) -> StoreFuture<'a, Count> {
         Box::pin(async move {
             let own = self.retries().count(criteria, newest_first).await?;
@@ -435,7 +449,7 @@ impl KeptRows {
             let mut chosen = Vec::new();
             if in_view.is_none() {
                 let page = self.retries().replay_page(filter, after, rows).await?;
-                if page.more {
+                if page.next.is_some() {
                     return Ok(page);
                 }
                 chosen = page.chosen;
@@ -461,7 +475,7 @@ impl KeptRows {
                     event.age = Duration::MAX;
                 }
             }
-            page.last = page.last.map(|position| format!("{IN_VIEW}{position}"));
+            page.next = page.next.map(|position| format!("{IN_VIEW}{position}"));
             page.chosen.splice(..0, chosen);
             Ok(page)
         })

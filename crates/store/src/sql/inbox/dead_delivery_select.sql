@@ -4,7 +4,7 @@
 SELECT @dead_delivery_columns
 FROM "consign_dead_delivery" @force_index("idx_id")
 WHERE "id" > 0
--- ? id: AND "id" = :id
+-- ? id: AND "id" IN (:ids)
 -- ? consumer: AND "consumer_name" = :consumer
 -- ? event_type: AND "message_type" = :event_type
 -- ? reason_contains: AND @contains("reason", :reason_contains)

@@ -1,5 +1,5 @@
--- Purpose: stores a message for a later retry, so that it does not block its queue.
--- Locks: the row.
+-- Purpose: stores messages for a later retry, so that they do not block their queue.
+-- Locks: the rows.
 -- Index: the unique key on consumer and digest.
 -- Why: a message is stored once, with its latest reason, and any lease on it ends. The caller then checks that the row is
 --   this message's own, so the business key may change only if the message is identical.
@@ -20,10 +20,13 @@ INSERT INTO "consign_parked_delivery" (
     "due_at",
     "parked_at"
 )
-VALUES (
+VALUES
+-- @row
+(
     :consumer, :digest, :key, :message_id, :message_type, :source, :headers, :payload, :reason, :detail, :attempts,
     :aggregate, :version, @after(@now, :delay), @now
 )
+-- @end
 @upsert("consumer_name", "content_digest")
     "business_key" = CASE
         WHEN @old("consign_parked_delivery", "headers") = @new("headers")

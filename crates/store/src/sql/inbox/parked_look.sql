@@ -1,7 +1,8 @@
 -- Purpose: polls for parked messages that are due, and for out-of-order (GAP) messages whose version is now next. Also
---   shows whether any message waits BEHIND another one.
+--   shows whether any message that is not due yet waits BEHIND another one.
 -- Locks: none, so that idle consumers block nothing.
--- Index: (consumer_name, due_at), in order; the one on aggregates, then the primary key of "consign_progress".
+-- Index: (consumer_name, due_at), in order; the one on aggregates, then the primary key of "consign_progress". MySQL's index on
+--   aggregates lacks the reason, so it may choose the rows that are not due yet instead. A due backlog is then not read.
 -- Guards: rows with a live lease are skipped. A GAP message whose own version was applied in the meantime is returned too; its
 --   transaction then finds it stale.
 (
@@ -20,7 +21,7 @@ UNION ALL
     SELECT parked."id" AS id,
         TRUE AS next,
         FALSE AS behind
-    FROM "consign_parked_delivery" AS parked @force_index("idx_gap")
+    FROM "consign_parked_delivery" AS parked @force_index("idx_gap", "idx_due")
     @join_in_order "consign_progress" AS progress
         ON progress."consumer_name" = parked."consumer_name"
         AND progress."aggregate" = parked."aggregate"
@@ -38,9 +39,10 @@ UNION ALL
     SELECT "id" AS id,
         FALSE AS next,
         TRUE AS behind
-    FROM "consign_parked_delivery" @force_index("idx_gap")
+    FROM "consign_parked_delivery" @force_index("idx_gap", "idx_due")
     WHERE "consumer_name" = :consumer
         AND "reason" = 'BEHIND'
         AND "aggregate" IS NOT NULL
+        AND "due_at" > @now
     LIMIT 1
 );

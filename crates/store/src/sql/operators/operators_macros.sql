@@ -86,6 +86,21 @@ TRUE
 ORDER BY listed."available_at", listed."event_id" -- ? !newest
 -- ? newest: ORDER BY listed."available_at" DESC, listed."event_id" DESC
 
+-- A replay's scan of the table `scanned`: a row's position as a result and as a sort key, and the rows behind :after.
+
+-- @define replay_position
+"event_id" -- ? !sequence
+-- ? sequence: @text("sequence")
+-- @define replay_order
+scanned."event_id" -- ? !sequence
+-- ? sequence: scanned."sequence"
+-- @define is_not_replayed_yet
+"event_id" IS NOT NULL
+-- ? id_number: AND @usable_id("event_id")
+-- ? id_bytes: AND @usable_id("event_id")
+-- ? after sequence: AND "sequence" > :after
+-- ? after !sequence: AND "event_id" > :after
+
 -- A condition that holds at least for the ids that sort between two ids.
 
 -- @define id_between(first, last)

@@ -353,8 +353,8 @@ async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
         loop {
             let page = outbox.replay_page(&ReplayFilter::default(), after.as_deref(), 90).await.unwrap();
             walked += page.chosen.len();
-            after = page.last;
-            if !page.more {
+            after = page.next;
+            if after.is_none() {
                 break;
             }
         }

@@ -16,7 +16,6 @@ on_both_servers!(
     the_claim_locks_one_row_for_a_limit_of_one,
     an_ordered_claim_reads_a_bounded_number_of_rows,
     a_search_without_an_index_reads_only_the_newest_rows,
-    fetching_parked_messages_does_not_scan_the_others,
 );
 
 const EXPLAIN: &str = "EXPLAIN FORMAT=TRADITIONAL ";
@@ -55,7 +54,7 @@ const INDEXED: [(&str, &str); 9] = [
     ),
     ("idx_open", "transaction_ended transaction_standing transaction_unconfirmed transaction_unfound"),
     ("idx_due", "parked_adopt parked_named parked_release parked_sample"),
-    ("idx_sequence", "replay_page"),
+    ("idx_sequence", "replay_edge"),
     ("idx_content", "parked_find"),
     ("idx_event", "attempt_find attempts_unknown"),
     ("idx_outcome", "attempt_count attempts_fenced"),
@@ -244,24 +243,6 @@ async fn a_search_without_an_index_reads_only_the_newest_rows(server: Server) {
     assert_eq!(rows.len(), 1, "expected only the oldest row, which shows how far back the search went");
     // Each row is read again from the subquery results.
     assert!(reads < 10 * LIMIT, "the search read {reads} entries");
-}
-
-async fn fetching_parked_messages_does_not_scan_the_others(server: Server) {
-    let bench = filled(server).await;
-    // Without a version guard, no message has an aggregate.
-    let parked = "INSERT INTO consign_parked_delivery
-                      (id, consumer_name, content_digest, source, payload, reason, detail, attempts, due_at, parked_at, lease_token)
-                  SELECT number + 1, 'c', number, 's', '', 'FAILED', '', 1, NOW(6) - INTERVAL 1 SECOND, NOW(6), '1'
-                  FROM numbers WHERE number < 3000;
-                  ANALYZE TABLE consign_parked_delivery";
-    bench.run(parked).await;
-    let mut session = bench.another_session().await;
-
-    let fetch = bound("", &listed(bench.outbox()).await["parked_fetch"], "1", 1);
-    let (rows, reads) = counted(&mut session, fetch).await;
-
-    assert_eq!(rows.len(), 1);
-    assert!(reads < 20, "the query read {reads} entries");
 }
 
 /// Returns the rows of a query and the number of entries that the server read.

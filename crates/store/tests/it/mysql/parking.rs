@@ -79,7 +79,7 @@ async fn an_oversized_message_cannot_be_parked_and_is_dead_lettered_in_parts(ser
     for record in &records {
         assert_eq!(record.payload_bytes, limit as u64);
         kept += inbox.dead_delivery(record.id).await.unwrap().unwrap().payload.len();
-        let requeued = inbox.requeue_dead_delivery(record.id, &Audit::default()).await.unwrap_err();
+        let requeued = inbox.requeue_dead_deliveries(&[record.id], &Audit::default()).await.unwrap_err();
         assert!(matches!(&requeued, StoreError::Data(text) if text.contains("join the parts")), "{requeued}");
     }
     assert_eq!(kept, limit);

@@ -73,7 +73,7 @@ async fn the_callers_own_loop_rejects_an_old_message_until_it_is_requeued(place:
     inbox.record_dead(&dead).await.unwrap();
     let id = site.number("SELECT id FROM consign_dead_delivery").await;
 
-    assert!(inbox.requeue_dead_delivery(id, &ada()).await.unwrap());
+    assert_eq!(inbox.requeue_dead_deliveries(&[id], &ada()).await, Ok(vec![id]));
 
     let released = inbox.due("points", 1, Duration::from_mins(1)).await.unwrap().remove(0).message;
     assert!(!precedes(&released, cutoff(&inbox, "points").await.unwrap()));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_core::delivery::Message;
 use consign_core::event::EventId;
-use consign_core::ports::{DeadDelivery, InboxStore, ParkReason};
+use consign_core::ports::{DeadDelivery, InboxStore, ParkReason, Parking};
 use consign_core::route::RouteTable;
 use consign_store::Inbox;
 use consign_store::destination::DestinationFilter;
@@ -21,6 +21,7 @@ const SECOND: &str = "'2026-01-02 00:00:00.000000'";
 
 on_every_database!(
     a_dead_delivery_is_kept_whole_and_requeued_once,
+    a_batch_is_requeued_whole_and_in_its_order,
     dead_deliveries_are_filtered,
     dead_events_are_listed_requeued_and_discarded,
     only_a_valid_lease_keeps_an_event_from_being_skipped,
@@ -41,10 +42,10 @@ async fn a_dead_delivery_is_kept_whole_and_requeued_once(place: Place) {
     let shown = inbox.dead_delivery(listed.id).await.unwrap().unwrap();
     assert_eq!((shown.payload.len(), shown.payload_bytes), (100_000, 100_000));
 
-    assert_eq!(inbox.requeue_dead_delivery(listed.id, &ada()).await, Ok(true));
-    assert_eq!(inbox.requeue_dead_delivery(listed.id, &ada()).await, Ok(false));
-    assert_eq!(inbox.discard_dead_delivery(listed.id, &ada()).await, Ok(false));
-    assert_eq!(inbox.requeue_dead_delivery(77, &ada()).await, Ok(false));
+    assert_eq!(inbox.requeue_dead_deliveries(&[listed.id], &ada()).await, Ok(vec![listed.id]));
+    assert_eq!(inbox.requeue_dead_deliveries(&[listed.id], &ada()).await, Ok(vec![]));
+    assert_eq!(inbox.discard_dead_deliveries(&[listed.id], &ada()).await, Ok(vec![]));
+    assert_eq!(inbox.requeue_dead_deliveries(&[77], &ada()).await, Ok(vec![]));
 
     let due = only_due(&inbox).await;
     let Message { delivery_count, body, .. } = &due.message;
@@ -53,8 +54,29 @@ async fn a_dead_delivery_is_kept_whole_and_requeued_once(place: Place) {
     dead(&inbox, "points-award", "event-1", "still no such account").await;
     let again = inbox.dead_delivery(listed.id).await.unwrap().unwrap();
     assert_eq!((again.count, again.resolution, again.reason.as_str()), (2, None, "still no such account"));
-    assert_eq!(inbox.discard_dead_delivery(listed.id, &ada()).await, Ok(true));
+    assert_eq!(inbox.discard_dead_deliveries(&[listed.id], &ada()).await, Ok(vec![listed.id]));
     assert_eq!(inbox.status().await.unwrap().dead_deliveries, Some(0));
+}
+
+async fn a_batch_is_requeued_whole_and_in_its_order(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    let letters = [("a", 10), ("b", 10), ("a", 100_000), ("a", 0), ("a", 20), ("a", 30)];
+    for (number, (consumer, bytes)) in letters.into_iter().enumerate() {
+        let message = message(&format!("e{number}"), vec![9; bytes]);
+        let dead = DeadDelivery { consumer, business_key: None, message: &message, reason: "failed" };
+        inbox.record_dead(&dead).await.unwrap();
+    }
+    inbox.discard_dead_deliveries(&[6], &ada()).await.unwrap();
+
+    let requeued = inbox.requeue_dead_deliveries(&[5, 1, 2, 3, 77, 4, 6, 5], &ada()).await.unwrap();
+
+    assert_eq!(requeued, [5, 1, 3, 4, 2]);
+    for (consumer, lengths) in [("a", &[20, 10, 100_000, 0][..]), ("b", &[10])] {
+        let due = inbox.due(consumer, 9, HOUR).await.unwrap();
+        assert_eq!(due.iter().map(|it| it.message.body.len()).collect::<Vec<_>>(), lengths);
+    }
+    assert_eq!(audits(&site).await.len(), 6);
 }
 
 async fn dead_deliveries_are_filtered(place: Place) {
@@ -64,7 +86,7 @@ async fn dead_deliveries_are_filtered(place: Place) {
     dead(&inbox, "sms", "event-2", "timeout 100%").await;
     site.run("UPDATE consign_dead_delivery SET last_seen_at = '2026-01-01 00:00:00.000000' WHERE id = 2")
         .await;
-    inbox.discard_dead_delivery(1, &ada()).await.unwrap();
+    inbox.discard_dead_deliveries(&[1], &ada()).await.unwrap();
     for (filter, ids) in [
         (DeadFilter::default(), &[1, 2][..]),
         (DeadFilter { consumer: Some("sms".into()), ..Default::default() }, &[2]),

@@ -91,9 +91,9 @@ async fn a_parked_message_comes_back_whole_and_once(place: Place) {
     assert_eq!((body, source, undecodable), (&message.body, &message.source, &None));
     assert_eq!(*delivery_count, 4, "the count must include this attempt");
     assert!(inbox.due("points-award", 10, LEASE).await.unwrap().is_empty(), "leased");
-    assert_eq!(inbox.unpark(due.id, "another").await, Ok(false));
-    assert_eq!(inbox.unpark(due.id, &due.lease_token).await, Ok(true));
-    assert_eq!(inbox.unpark(due.id, &due.lease_token).await, Ok(false));
+    assert_eq!(inbox.unpark(&[due.id], "another").await, Ok(0));
+    assert_eq!(inbox.unpark(&[due.id], &due.lease_token).await, Ok(1));
+    assert_eq!(inbox.unpark(&[due.id], &due.lease_token).await, Ok(0));
     assert_eq!(inbox.status().await.unwrap().parked, Some(0));
 }
 
@@ -105,7 +105,7 @@ async fn parking_again_replaces_and_ends_the_lease(place: Place) {
     let first = only_due(&inbox).await;
 
     inbox.park(&ParkDelivery { attempts: 4, delay: LEASE, ..parked(&message) }).await.unwrap();
-    assert_eq!(inbox.unpark(first.id, &first.lease_token).await, Ok(false));
+    assert_eq!(inbox.unpark(&[first.id], &first.lease_token).await, Ok(0));
     assert!(inbox.due("points-award", 10, LEASE).await.unwrap().is_empty(), "not due yet");
 
     inbox.park(&ParkDelivery { attempts: 5, ..parked(&message) }).await.unwrap();
@@ -130,8 +130,8 @@ async fn an_expired_lease_allows_a_new_claim(place: Place) {
     eventually(PATIENCE, || async { site.number(&ended).await == 1 }).await;
     let second = other.due("points-award", 10, LEASE).await.unwrap();
 
-    assert_eq!(inbox.unpark(first.id, &first.lease_token).await, Ok(false));
-    assert_eq!(other.unpark(second[0].id, &second[0].lease_token).await, Ok(true));
+    assert_eq!(inbox.unpark(&[first.id], &first.lease_token).await, Ok(0));
+    assert_eq!(other.unpark(&[second[0].id], &second[0].lease_token).await, Ok(1));
 }
 
 async fn the_oldest_are_returned_first_up_to_the_limit(place: Place) {
@@ -199,7 +199,7 @@ async fn missing_tables_name_the_fix(place: Place) {
     for error in [
         inbox.park(&parked(&message)).await.unwrap_err(),
         inbox.due("points-award", 1, LEASE).await.unwrap_err(),
-        inbox.unpark(1, "token").await.unwrap_err(),
+        inbox.unpark(&[1], "token").await.unwrap_err(),
     ] {
         assert!(matches!(&error, StoreError::Schema(text) if text.contains("consign migrate")), "{error}");
     }
@@ -261,6 +261,6 @@ async fn a_failed_message_holds_the_order_for_a_limited_time_and_while_it_is_due
 
     let released = only_due(&inbox).await;
     assert_eq!(released.message.id, behind.id);
-    assert!(inbox.unpark(released.id, &released.lease_token).await.unwrap());
+    assert_eq!(inbox.unpark(&[released.id], &released.lease_token).await, Ok(1));
     assert_eq!(inbox.holders("points-award", &["order:1"]).await, Ok(Vec::new()));
 }

@@ -94,9 +94,12 @@ async fn each_message_has_one_dead_letter_that_can_be_requeued(place: Place) {
         record_dead(&inbox, &redelivered(&message), business_key).await;
     }
 
-    for dead in inbox.dead_deliveries(&DeadFilter::default()).await.unwrap() {
-        assert_eq!(dead.count, 2, "{dead:?}");
-        assert_eq!(inbox.requeue_dead_delivery(dead.id, &Audit::default()).await, Ok(true));
+    let letters = inbox.dead_deliveries(&DeadFilter::default()).await.unwrap();
+    assert!(letters.iter().all(|dead| dead.count == 2), "{letters:?}");
+    let ids: Vec<i64> = letters.iter().map(|dead| dead.id).collect();
+    // The second batch meets the row of the first, and the third has messages with one digest.
+    for batch in [&ids[..1], &ids[1..2], &ids[2..]] {
+        assert_eq!(inbox.requeue_dead_deliveries(batch, &Audit::default()).await.unwrap(), batch);
     }
     assert_all_are_due(&inbox).await;
 }
@@ -144,7 +147,7 @@ async fn a_message_keeps_its_row_when_the_other_one_has_left(place: Place) {
     let first = only_due(&inbox).await;
     inbox.park(&parked(&of_outbox("us"))).await.unwrap();
     let second = only_due(&inbox).await;
-    assert_eq!(inbox.unpark(first.id, &first.lease_token).await, Ok(true), "the lease is untouched");
+    assert_eq!(inbox.unpark(&[first.id], &first.lease_token).await, Ok(1), "the lease is untouched");
 
     inbox.park(&parked(&second.message)).await.unwrap();
 

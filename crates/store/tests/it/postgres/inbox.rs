@@ -90,7 +90,7 @@ async fn a_message_with_nul_is_kept_as_a_dead_letter_and_others_flow(place: Plac
     assert_eq!(reasons, [(0, true), (2, true), (3, true)], "{results:?}");
     let kept = inbox.dead_deliveries(&DeadFilter::default()).await.unwrap().remove(0);
     assert_eq!((&kept.headers, &kept.payload), (&named.headers, &named.body));
-    for error in [unparked, inbox.requeue_dead_delivery(kept.id, &Audit::default()).await.unwrap_err()] {
+    for error in [unparked, inbox.requeue_dead_deliveries(&[kept.id], &Audit::default()).await.unwrap_err()] {
         assert!(matches!(&error, StoreError::Data(text) if text.contains("NUL")), "{error}");
     }
 }

@@ -34,7 +34,7 @@ async fn input_that_a_column_cannot_hold_finds_nothing() {
             outbox.search(Sought::Aggregate(id), Some(9), 9).await.unwrap().events.len(),
             outbox.trace(&EventId::stored(id)).await.unwrap().iter().count(),
             outbox.dead(&dead).await.unwrap().len(),
-            outbox.replay_page(&replay, None, 9).await.unwrap().last.iter().count(),
+            outbox.replay_page(&replay, None, 1).await.unwrap().next.iter().count(),
         ];
         assert_eq!(counts, [found; 4], "{id:?}");
     }

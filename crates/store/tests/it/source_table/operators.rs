@@ -114,8 +114,8 @@ async fn a_replay_leaves_the_row_marked_as_sent(place: Place) {
         let page = outbox.replay_page(&filter, after.as_deref(), 2).await.unwrap();
         let ids: Vec<EventId> = page.chosen.into_iter().map(|event| event.event_id).collect();
         replayed.extend(outbox.replay(&ids, &audit()).await.unwrap().iter().map(EventId::to_string));
-        after = page.last;
-        if !page.more {
+        after = page.next;
+        if after.is_none() {
             break;
         }
     }

@@ -46,5 +46,6 @@ FROM (
     FROM "consign_parked_delivery"
     WHERE "consumer_name" = :consumer
         AND "reason" = 'BEHIND'
+        AND +"due_at" > @now
     LIMIT 1
 );
