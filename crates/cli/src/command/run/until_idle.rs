@@ -23,7 +23,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{Controls, ProcessRole, run_parts};
 
-const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
+/// The pause between checks is a tenth of the round's duration so far, within these bounds. A short run then ends promptly.
+const PAUSE_MIN: Duration = Duration::from_millis(2);
+const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// `None` until the databases are open.
 type SharedCheck = Mutex<Option<IdleCheck>>;
@@ -51,7 +53,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
         let mut deliveries_at_stop = None;
         let stopping = async {
             tokio::select! {
-                deliveries = until_seems_idle(&check, &dashboard) => deliveries_at_stop = Some(deliveries),
+                deliveries = until_seems_idle(config, &check, &dashboard) => deliveries_at_stop = Some(deliveries),
                 () = sleep_until(deadline) => {}
                 () = signal.requested() => {}
             }
@@ -96,22 +98,31 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
 }
 
 /// Waits for two checks in a row that find no work, with no delivery between them. Returns the number of deliveries.
-async fn until_seems_idle(check: &SharedCheck, dashboard: &Dashboard) -> u64 {
+///
+/// Without consumers, no message can be on its way. One such check then suffices if the relay has been seen to work.
+async fn until_seems_idle(config: &Config, check: &SharedCheck, dashboard: &Dashboard) -> u64 {
+    let round_began = Instant::now();
     let mut deliveries_when_idle = None;
+    let mut has_seen_work = false;
     loop {
         let began = Instant::now();
-        let found_no_work = match &mut *check.lock().await {
-            Some(check) => check.find_unfinished_work().await.is_empty(),
-            None => false,
-        };
+        let mut found_no_work = false;
+        if let Some(check) = &mut *check.lock().await {
+            found_no_work = check.find_unfinished_work().await.is_empty();
+            has_seen_work |= !found_no_work;
+        }
+
         let is_idle = found_no_work && dashboard.consumer_activity().values().all(|it| !it.is_busy);
         let deliveries = count_deliveries(dashboard);
-        if is_idle && deliveries_when_idle == Some(deliveries) {
+        if is_idle && (deliveries_when_idle == Some(deliveries) || has_seen_work && !config.consumes()) {
             return deliveries;
         }
         deliveries_when_idle = is_idle.then_some(deliveries);
+
+        let pause =
+            if is_idle { PAUSE_MAX } else { (round_began.elapsed() / 10).clamp(PAUSE_MIN, PAUSE_MAX) };
         // Slow checks leave half of the time to the relays and consumers.
-        sleep(began.elapsed().max(POLL_INTERVAL_MIN)).await;
+        sleep(began.elapsed().max(pause)).await;
     }
 }
 
