@@ -49,8 +49,11 @@ def prisma_timeouts(url: URL) -> str:
 
 
 def launch(variant: Variant, url: URL) -> tuple[Command, str]:
-    timeouts = prisma_timeouts(url) if variant.library == "prisma" else ""
-    return ["node", "dist/program.js", variant.library], plain_url(url) + timeouts
+    options = prisma_timeouts(url) if variant.library == "prisma" else ""
+    if options:
+        # By default, the pool pings after half a second of rest, so round trips would vary with the load.
+        options += "&minDelayValidation=600000"
+    return ["node", "dist/program.js", variant.library], plain_url(url) + options
 
 
 # Only a store that sends BEGIN and COMMIT through pg itself can merge them with the marker's statements.
