@@ -315,7 +315,7 @@ def test_once_does_not_hide_a_deadlock_that_undid_the_callers_changes(spring: Sp
 
     with ThreadPoolExecutor() as threads, database.holding(insert_marker(key)):
         calls = [threads.submit(spring.check, "joined", key=key, order=order) for order in orders]
-        spring.processes.until("both markers", lambda: database.waiting("INSERT INTO consumed%"), 2)
+        spring.processes.until("both markers", lambda: database.waiting("%INSERT INTO consumed%"), 2)
 
     succeeded = ["value" in call.result() for call in calls]
     assert [awarded(spring, order) for order in orders] == succeeded
