@@ -21,7 +21,7 @@ async function connect(config: PoolConfig = {}) {
     pool,
     once,
     prepared: async () => (await pool.query<{ name: string }>(PREPARED)).rows.map(({ name }) => name),
-    async apply(count: number) {
+    apply: async (count: number) => {
       for (let index = 0; index < count; index++) assert.equal(await once(), true);
     },
   };
