@@ -62,6 +62,20 @@ def test_key_is_applied_once_on_any_two_paths(service: Service) -> None:
         assert service.stored(order)[0] == 1, (first, second)
 
 
+@pytest.mark.only(database="mysql")
+def test_markers_need_a_unique_key_but_no_primary_key(service: Service) -> None:
+    alter, columns = "ALTER TABLE consumed_operation", "(consumer_name, business_key)"
+    service.database.execute(f"{alter} DROP PRIMARY KEY, ADD UNIQUE KEY operation {columns}")
+    try:
+        for path in PATHS:
+            order = Order()
+
+            assert [deliver(service, path, order), deliver(service, path, order)] == ["ack", "ack"]
+            assert service.stored(order)[0] == 1, path
+    finally:
+        service.database.execute(f"{alter} DROP KEY operation, ADD PRIMARY KEY {columns}")
+
+
 def test_key_that_once_has_applied_without_values_is_a_duplicate(service: Service) -> None:
     for path in PATHS:
         order = Order()

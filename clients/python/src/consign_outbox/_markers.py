@@ -358,10 +358,9 @@ def _build_postgres_update(table: str, has_copy: bool) -> str:
 
 
 def _build_mysql_update(table: str, has_copy: bool) -> str:
-    """A key without a row would lock a gap, and a scan of a small table would lock all rows."""
+    """A key without a row would lock a gap."""
     rows = f"({_IS_MARKER} OR {_IS_COPY})" if has_copy else _IS_MARKER
-    return f"""UPDATE {table} FORCE INDEX (PRIMARY) SET fingerprint = %(final)s
-    WHERE {rows} AND fingerprint = %(first)s"""
+    return f"UPDATE {table} SET fingerprint = %(final)s WHERE {rows} AND fingerprint = %(first)s"
 
 
 def _check_duplicate(marker: Marker, stored: str | None) -> None:
