@@ -38,8 +38,8 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
     return ["./conformance", variant.library], database_url(url)
 
 
-# These libraries send BEGIN and COMMIT by themselves. MySQL's driver also prepares each statement with values,
-# unless the address has `interpolateParams=true`.
+# These libraries send BEGIN and COMMIT by themselves. MySQL's driver also prepares each statement with
+# values, unless the address has `interpolateParams=true`.
 TRIPS = {"postgres": 5, "mysql": 12}
 # GORM prepares the handler's statement, whose text is new each time.
 PREPARED_TRIPS = {"postgres": 7, "mysql": 14}
