@@ -6,11 +6,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use anyhow::anyhow;
 use consign_config::parts::Store;
 use consign_config::parts::store::for_each_outbox;
 use consign_config::{Config, ConsumerConfig, OutboxConfig, unhandled_name};
 use consign_core::finding::counted;
 use consign_core::verification::Progress;
+use consign_store::Outbox;
 use consign_store::outbox::queries::status::find_unreadable_rows;
 use consign_store::outbox::source::state::count_due_rows;
 use consign_store::status::{Due, WaitingEvent, WaitingEvents};
@@ -27,10 +29,26 @@ const SAMPLED_MAX: u32 = 1_000;
 pub struct IdleCheck {
     config: Arc<Config>,
     store: Store,
+    outboxes: Outboxes,
     /// One reader for each consumer of the config.
     queues: Vec<QueueReader>,
     /// A place that could not be read at the start has no entry, so all its dead letters count as new.
     dead_at_start: DeadCounts,
+}
+
+/// The outboxes by their names. They are kept, so that each reads its table's layout only once.
+struct Outboxes(BTreeMap<String, Result<Outbox, String>>);
+
+impl Outboxes {
+    fn open(config: &Config, store: &Store) -> Self {
+        let open =
+            |it: &OutboxConfig| (it.name.clone(), store.outbox(it).map_err(|error| format!("{error:#}")));
+        Self(config.outboxes.iter().map(open).collect())
+    }
+
+    fn get(&self, outbox: &OutboxConfig) -> anyhow::Result<&Outbox> {
+        self.0[&outbox.name].as_ref().map_err(|error| anyhow!(error.clone()))
+    }
 }
 
 /// The number of unresolved records by their owner and kind, such as `consumer "points"` and `conflict`.
@@ -40,7 +58,8 @@ impl IdleCheck {
     /// Counts the existing dead letters. Call it before any relay or consumer starts.
     pub async fn start(config: Arc<Config>, store: Store) -> Self {
         let queues = config.consumers.iter().map(|_| QueueReader::default()).collect();
-        let mut check = Self { config, store, queues, dead_at_start: DeadCounts::new() };
+        let outboxes = Outboxes::open(&config, &store);
+        let mut check = Self { config, store, outboxes, queues, dead_at_start: DeadCounts::new() };
         check.dead_at_start = check.count_dead_letters(&mut Vec::new()).await;
         check
     }
@@ -50,9 +69,10 @@ impl IdleCheck {
     /// The places are read in the order in which an event passes them, so an event that moves on is not missed. A push
     /// or a follow-up event returns to the outbox, where only the next call finds it.
     pub async fn find_unfinished_work(&mut self) -> Vec<String> {
-        let Self { config, store, queues, .. } = self;
+        let Self { config, store, outboxes, queues, .. } = self;
         let mut reasons = Vec::new();
-        for (outbox, found) in for_each_outbox(&config.outboxes, |it| read_outbox(config, store, it)).await {
+        for (outbox, found) in for_each_outbox(&config.outboxes, |it| read_outbox(config, outboxes, it)).await
+        {
             let found = of_half(config.produces(), found).unwrap_or_else(|error| vec![unreadable(&error)]);
             reasons.extend(found.iter().map(|reason| format!("outbox {:?}: {reason}", outbox.name)));
         }
@@ -84,13 +104,13 @@ impl IdleCheck {
     }
 
     async fn count_dead_letters(&self, errors: &mut Vec<String>) -> DeadCounts {
-        let Self { config, store, .. } = self;
+        let Self { config, store, outboxes, .. } = self;
         let mut counts = DeadCounts::new();
         let mut record = |owner: String, kind, count: anyhow::Result<u64>| match count {
             Ok(count) => _ = counts.insert((owner, kind), count),
             Err(error) => errors.push(format!("{owner}: {}", unreadable(&error))),
         };
-        let dead_rows = |outbox| async move { anyhow::Ok(store.outbox(outbox)?.unsent().await?.dead) };
+        let dead_rows = |outbox| async move { anyhow::Ok(outboxes.get(outbox)?.unsent().await?.dead) };
         for (outbox, count) in for_each_outbox(&config.outboxes, dead_rows).await {
             record(format!("outbox {:?}", outbox.name), "dead letter", of_half(config.produces(), count));
         }
@@ -132,10 +152,10 @@ fn sampled(count: u64, noun: &str) -> String {
 
 async fn read_outbox(
     config: &Config,
-    store: &Store,
+    outboxes: &Outboxes,
     of_outbox: &OutboxConfig,
 ) -> anyhow::Result<Vec<String>> {
-    let outbox = store.outbox(of_outbox)?;
+    let outbox = outboxes.get(of_outbox)?;
     let mut reasons = Vec::new();
     if let Some(source) = &of_outbox.append_only
         && let rows @ 1.. = count_due_rows(&outbox.intake(source.clone()), SAMPLED_MAX).await?
@@ -155,7 +175,7 @@ async fn read_outbox(
         reasons.extend(describe_unsent(&waiting));
     }
     if reasons.is_empty() {
-        reasons.extend(find_unreadable_rows(&outbox).await?.into_iter().map(|rows| rows.finding.text));
+        reasons.extend(find_unreadable_rows(outbox).await?.into_iter().map(|rows| rows.finding.text));
     }
     Ok(reasons)
 }
