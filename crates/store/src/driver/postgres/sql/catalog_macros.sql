@@ -2,7 +2,8 @@
 -- Why: pg_catalog is open to every role, while information_schema hides a table without privileges, so that a missing GRANT
 --   would look like a missing table.
 
--- The columns of the table :table. A domain counts as its base type.
+-- The columns of the table :table. A domain counts as its base type. Each type is looked up by its id: a join after the
+-- recursion would scan all types of the database for each column.
 
 -- @define table_columns
 SELECT a.attnum AS number,
@@ -18,14 +19,18 @@ SELECT a.attnum AS number,
     pg_get_expr(d.adbin, d.adrelid) AS default_value
 FROM pg_attribute AS a
 CROSS JOIN LATERAL (
-    WITH RECURSIVE chain (type, modifier, required) AS (
-        SELECT a.atttypid, a.atttypmod, FALSE
+    WITH RECURSIVE chain AS (
+        SELECT t.oid, t.typname, t.typtype, t.typbasetype, t.typtypmod, a.atttypmod AS modifier, t.typnotnull AS required
+        FROM pg_type AS t
+        WHERE t.oid = a.atttypid
         UNION ALL
-        SELECT t.typbasetype, t.typtypmod, required OR t.typnotnull
-        FROM chain JOIN pg_type AS t ON t.oid = chain.type AND t.typtype = 'd'
+        SELECT t.oid, t.typname, t.typtype, t.typbasetype, t.typtypmod, chain.typtypmod, chain.required OR t.typnotnull
+        FROM chain JOIN pg_type AS t ON t.oid = chain.typbasetype
+        WHERE chain.typtype = 'd'
     )
-    SELECT t.oid, t.typname, t.typtype, modifier, required
-    FROM chain JOIN pg_type AS t ON t.oid = chain.type AND t.typtype <> 'd'
+    SELECT oid, typname, typtype, modifier, required
+    FROM chain
+    WHERE typtype <> 'd'
 ) AS base
 LEFT JOIN pg_collation AS c ON c.oid = a.attcollation
 LEFT JOIN pg_attrdef AS d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
