@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::shutdown::Shutdown;
 
-pub(crate) const CHECK_EVERY: Duration = Duration::from_mins(10);
+const CHECK_EVERY: Duration = Duration::from_mins(10);
 const LOG_EVERY: Duration = Duration::from_hours(1);
 
 /// Runs `check` every ten minutes until shutdown, and logs each finding for `outbox` at most once an hour.

@@ -32,6 +32,8 @@ use crate::draw::SystemDraw;
 use crate::shutdown::Shutdown;
 use crate::{faults, problems};
 
+const HIDDEN_ROWS_RECHECK: Duration = Duration::from_secs(10);
+
 /// An outbox together with the mode in which a relay claims its events.
 #[derive(Clone, Debug)]
 pub enum RelayOutbox<D = Database> {
@@ -125,10 +127,11 @@ impl<D: Backend> RelayOutbox<D> {
         Ok(faults)
     }
 
-    /// Reports the rows that the relay skips or cannot see to `status` and `doctor` until shutdown. `write` stores a
-    /// problem; see [`problems::report`].
-    pub(crate) async fn report_problems<F>(
+    /// Until shutdown, logs the [`faults`](Self::faults) under the name `outbox`, and reports the rows that the relay
+    /// skips or cannot see to `status` and `doctor`. `write` stores a problem; see [`problems::report`].
+    pub(crate) async fn report<F>(
         &self,
+        outbox: &str,
         write: impl Fn(String, Problem, Duration) -> F,
         stop: Shutdown,
     ) where
@@ -147,60 +150,60 @@ impl<D: Backend> RelayOutbox<D> {
                 .chain(self.source_outbox().and_then(foreign_marks))
                 .collect()
         };
-        tokio::select! {
-            () = problems::report(current, write, stop) => {}
-            () = self.watch_row_security(&hidden_rows) => {}
-        }
-    }
-
-    /// Keeps `problem` set while row-level security may hide rows from the relay. Never returns. It checks more
-    /// often during a problem, so that `status` soon shows the fix.
-    async fn watch_row_security(&self, problem: &watch::Sender<Option<Problem>>) {
-        const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
-        loop {
-            if let Ok(faults) = self.faults().await {
-                let table = self.table().mapping().table().as_str();
-                let fault = faults.into_iter().find(|fault| fault.code == "table-row-security");
-                problem
-                    .send_replace(fault.map(|fault| Problem::new(ProblemKind::HiddenRows, table, fault.fix)));
-            }
-            let interval = if problem.borrow().is_some() { RECHECK_INTERVAL } else { faults::CHECK_EVERY };
-            tokio::time::sleep(interval).await;
-        }
-    }
-
-    /// Logs the [`faults`](Self::faults) under the name `outbox` until shutdown. With an append-only table, also
-    /// watches for other programs that delete its rows.
-    pub async fn report_faults(&self, outbox: &str, stop: Shutdown) {
-        let deletes = async {
-            let Some(source) = self.source_outbox() else { return };
-            let mut watch = DeleteWatch::default();
-            let mut stop = stop.clone();
-            let mut last_logged = None::<Instant>;
-
+        let check = || async {
+            let faults = self.faults().await?;
+            let table = self.table().mapping().table().as_str();
+            let fault = faults.iter().find(|fault| fault.code == "table-row-security");
+            hidden_rows
+                .send_replace(fault.map(|it| Problem::new(ProblemKind::HiddenRows, table, it.fix.clone())));
+            Ok(faults)
+        };
+        // Check more often while rows are hidden, so that `status` soon shows the fix.
+        let recheck = async {
             loop {
-                match watch.look(source).await {
-                    Ok(rows @ 1..) if last_logged.is_none_or(|at| at.elapsed() >= Duration::from_mins(1)) => {
-                        last_logged = Some(Instant::now());
-                        tracing::error!(
-                            outbox, table = %source.table().table, rows,
-                            "another program deletes rows of the append-only table, and events that it deletes \
-                             before the relay reads them are lost; run `consign doctor`"
-                        );
-                    }
-                    Ok(_) => {}
-                    Err(error) => {
-                        tracing::debug!(outbox, %error, "cannot read the server's count of deletes");
-                    }
-                }
-
-                if timeout(DeleteWatch::EVERY, stop.requested()).await.is_ok() {
-                    return;
+                tokio::time::sleep(HIDDEN_ROWS_RECHECK).await;
+                if hidden_rows.borrow().is_some() {
+                    _ = check().await;
                 }
             }
         };
+        let reporting = async {
+            tokio::join!(
+                faults::report(outbox, check, stop.clone()),
+                problems::report(current, write, stop.clone()),
+                self.watch_deletes(outbox, stop.clone()),
+            );
+        };
+        tokio::select! {
+            () = reporting => {}
+            () = recheck => {}
+        }
+    }
 
-        tokio::join!(faults::report(outbox, || self.faults(), stop.clone()), deletes);
+    /// Until shutdown, logs an error while another program deletes rows of an append-only table.
+    async fn watch_deletes(&self, outbox: &str, mut stop: Shutdown) {
+        let Some(source) = self.source_outbox() else { return };
+        let mut watch = DeleteWatch::default();
+        let mut last_logged = None::<Instant>;
+
+        loop {
+            match watch.look(source).await {
+                Ok(rows @ 1..) if last_logged.is_none_or(|at| at.elapsed() >= Duration::from_mins(1)) => {
+                    last_logged = Some(Instant::now());
+                    tracing::error!(
+                        outbox, table = %source.table().table, rows,
+                        "another program deletes rows of the append-only table, and events that it deletes \
+                         before the relay reads them are lost; run `consign doctor`"
+                    );
+                }
+                Ok(_) => {}
+                Err(error) => tracing::debug!(outbox, %error, "cannot read the server's count of deletes"),
+            }
+
+            if timeout(DeleteWatch::EVERY, stop.requested()).await.is_ok() {
+                return;
+            }
+        }
     }
 
     /// Tells an ordered outbox that its relay starts; see [`OrderedOutbox::record_start`].

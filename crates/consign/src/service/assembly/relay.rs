@@ -246,8 +246,7 @@ impl<B: Backend> RelaySpec<B> {
                 |(name, destination)| report_unbound_queues(name, destination, &home, shutdown.clone());
             tokio::join!(
                 join_all(destinations.clone().into_iter().map(report)),
-                outbox.report_faults(&name, shutdown.clone()),
-                outbox.report_problems(write, shutdown.clone()),
+                outbox.report(&name, write, shutdown.clone()),
                 crate::problems::report(current_problems, write, shutdown.clone()),
                 comparing_pending,
                 watching_outages
