@@ -319,6 +319,8 @@ async fn missing_tables_give_one_error_with_both_remedies() {
     let mut worker = Worker::start(&shop, &[]);
     worker.assert_exit(1, &REMEDIES).await;
     assert_eq!(worker.log().lines().count(), 1, "{}", worker.log());
+    let mut probe = Worker::start(&shop, &["--probe=1"]);
+    probe.assert_exit(1, &[&REMEDIES[..], &["outbox \"outbox\""]].concat()).await;
 
     run_command(&["migrate"], &shop).assert_success();
     deployment.run("DROP TABLE consumed_operation").await;

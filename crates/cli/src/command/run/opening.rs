@@ -3,6 +3,7 @@
 use anyhow::Context;
 use consign::opening::{is_unavailable, retry_while_unavailable};
 use consign::partitions::RelayOutbox;
+use consign::shutdown::Shutdown;
 use consign_broker::admin::is_broker_outage;
 use consign_store::Inbox;
 
@@ -31,22 +32,6 @@ pub async fn open(
     controls: &Controls,
     dashboard: &Dashboard,
 ) -> anyhow::Result<Option<OpenedStores>> {
-    let opening = open_without_reserving(config, role, controls, dashboard);
-    let Some(opened) = Box::pin(opening).await? else { return Ok(None) };
-    let Some(worker) = &controls.worker else { return Ok(Some(opened)) };
-
-    let reserve = || worker.reserve_outbox(config, &opened.store);
-    let stop = controls.shutdown.clone();
-    let reserved = Box::pin(retry_while_unavailable("store", stop, worker::is_transient, reserve)).await;
-    Ok(reserved.map_err(worker::with_table_advice)?.map(|()| opened))
-}
-
-pub(super) async fn open_without_reserving(
-    config: &Config,
-    role: ProcessRole,
-    controls: &Controls,
-    dashboard: &Dashboard,
-) -> anyhow::Result<Option<OpenedStores>> {
     let stop = &controls.shutdown;
     let is_unavailable = |error: &anyhow::Error| {
         let is_unavailable = is_unavailable(&**error);
@@ -55,26 +40,37 @@ pub(super) async fn open_without_reserving(
         }
         is_unavailable
     };
+    let Some(()) = Box::pin(set_up(config, stop, is_unavailable)).await? else { return Ok(None) };
 
-    if config.setup.on_start {
-        let databases =
-            retry_while_unavailable("store", stop.clone(), is_unavailable, || set_up_databases(config));
-        let Some(failures) = Box::pin(databases).await? else { return Ok(None) };
-        for error in failures {
-            tracing::error!(error = %format_args!("{error:#}"), "the setup failed for one outbox");
-        }
+    let prepare = || prepare(config, role, controls.worker.as_ref());
+    let opening = retry_while_unavailable("store", stop.clone(), is_unavailable, prepare);
+    let Some(opened) = Box::pin(opening).await? else { return Ok(None) };
+    let Some(worker) = &controls.worker else { return Ok(Some(opened)) };
 
-        let topology =
-            retry_while_unavailable("broker", stop.clone(), is_broker_outage, || set_up_topology(config));
-        if topology.await?.is_none() {
-            return Ok(None);
-        }
+    let reserve = || worker.reserve_outbox(config, &opened.store);
+    let reserving = retry_while_unavailable("store", stop.clone(), worker::is_transient, reserve);
+    Ok(Box::pin(reserving).await.map_err(worker::with_table_advice)?.map(|()| opened))
+}
+
+/// Runs the setup, if the config asks for it at each start. Returns `None` if the shutdown begins first.
+pub(super) async fn set_up(
+    config: &Config,
+    stop: &Shutdown,
+    is_unavailable: impl Fn(&anyhow::Error) -> bool,
+) -> anyhow::Result<Option<()>> {
+    if !config.setup.on_start {
+        return Ok(Some(()));
+    }
+    let databases =
+        retry_while_unavailable("store", stop.clone(), is_unavailable, || set_up_databases(config));
+    let Some(failures) = Box::pin(databases).await? else { return Ok(None) };
+    for error in failures {
+        tracing::error!(error = %format_args!("{error:#}"), "the setup failed for one outbox");
     }
 
-    let worker = controls.worker.as_ref();
-    let opening =
-        retry_while_unavailable("store", stop.clone(), is_unavailable, || prepare(config, role, worker));
-    Box::pin(opening).await
+    let topology =
+        retry_while_unavailable("broker", stop.clone(), is_broker_outage, || set_up_topology(config));
+    Ok(topology.await?.map(drop))
 }
 
 /// Makes one attempt to connect and to check the tables.

@@ -7,14 +7,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use consign::opening::retry_while_unavailable;
-use consign_dashboard::Dashboard;
+use consign_config::Config;
+use consign_config::parts::store::relayed::first_usable_outbox;
+use consign_config::parts::{Reach, open_store_to};
 use consign_operations::output::Exit;
 use tokio::time::timeout;
 
 use super::worker::{self, Worker};
-use super::{Arguments, Controls, ProcessRole, opening, until_idle};
+use super::{Arguments, Controls, opening, until_idle};
 
 /// Starts the row's subject. The client packages know it too.
 const SUBJECT: &str = "probe ";
@@ -26,25 +28,30 @@ pub(super) async fn run(arguments: Arguments, value: &str, limit: Option<Duratio
     // The relay logs the config's findings afterwards.
     let config = Arc::new(arguments.config.load()?);
     let controls = Controls::watch(arguments, &config, Some(Worker::new(&config, false)?))?;
-    let role = ProcessRole::Both;
-    let dashboard = Dashboard::new(&config, role.part(&config), controls.shutdown.clone());
-    let subject = format!("{SUBJECT}{value}");
+    let stop = &controls.shutdown;
 
     let storing = async {
-        let opening = opening::open_without_reserving(&config, role, &controls, &dashboard);
-        let Some(opened) = Box::pin(opening).await? else { return Ok(Exit::Fine) };
-
-        let store = || async {
-            let stored = opened.store.home.hold(&subject, value, "", LIFETIME).await;
-            stored.context("cannot check whether the worker's handlers use the same database")
-        };
-        let stop = controls.shutdown.clone();
-        let stored = Box::pin(retry_while_unavailable("store", stop, worker::is_transient, store)).await;
-        stored.map(|_| Exit::Fine).map_err(worker::with_table_advice)
+        if Box::pin(opening::set_up(&config, stop, worker::is_transient)).await?.is_some() {
+            let store = || store_value(&config, value);
+            Box::pin(retry_while_unavailable("store", stop.clone(), worker::is_transient, store)).await?;
+        }
+        Ok(Exit::Fine)
     };
 
     match timeout(limit.unwrap_or(Duration::MAX), Box::pin(storing)).await {
         Ok(exit) => exit,
         Err(_) => until_idle::report_no_answer(&config),
     }
+}
+
+/// Leaves the checks of the tables to the relay, unless they can explain a failure.
+async fn store_value(config: &Config, value: &str) -> anyhow::Result<()> {
+    let store = open_store_to(config, Reach::Home).await.context(worker::CANNOT_CONNECT)?;
+    let Err(error) = store.home.hold(&format!("{SUBJECT}{value}"), value, "", LIFETIME).await else {
+        return Ok(());
+    };
+    let error = first_usable_outbox(&store, config).await.err().unwrap_or_else(|| {
+        anyhow!(error).context("cannot check whether the worker's handlers use the same database")
+    });
+    Err(worker::with_table_advice(error))
 }
