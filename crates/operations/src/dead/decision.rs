@@ -213,7 +213,8 @@ impl Decider<'_> {
         Ok(Decided { changed: changed.into_iter().map(letter).collect(), failed: HashMap::new() })
     }
 
-    /// Changes the deliveries together. If one of them makes that fail, the others are still changed.
+    /// Changes the deliveries together. If the data of one makes that fail, the others are still changed. A lock
+    /// timeout fails them all, because each further attempt might wait as long.
     async fn execute_deliveries(&self, verb: Verb, ids: &[i64]) -> anyhow::Result<Decided> {
         let mut decided = Decided::default();
         if ids.is_empty() {
@@ -229,11 +230,11 @@ impl Decider<'_> {
             };
             match result {
                 Ok(changed) => decided.changed.extend(changed.into_iter().map(LetterId::Delivery)),
-                Err(StoreError::Data(_) | StoreError::Contended(_)) if part.len() > 1 => {
+                Err(StoreError::Data(_)) if part.len() > 1 => {
                     let (first, second) = part.split_at(part.len() / 2);
                     parts.extend([second, first]);
                 }
-                Err(error @ (StoreError::Data(_) | StoreError::Contended(_))) => {
+                Err(error @ StoreError::Data(_)) => {
                     decided.failed.insert(LetterId::Delivery(part[0]), error);
                 }
                 Err(error) if decided.changed.is_empty() => return Err(error.into()),
