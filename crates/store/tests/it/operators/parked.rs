@@ -24,6 +24,7 @@ on_every_database!(
     a_backlog_of_due_messages_leaves_room_for_the_next_version,
     one_consumers_messages_are_counted_up_to_the_limit,
     a_failed_message_holds_the_order_for_a_limited_time_and_while_it_is_due,
+    messages_that_became_due_during_a_stop_keep_their_order,
     missing_tables_name_the_fix,
     invalid_headers_make_the_message_undecodable,
 );
@@ -263,4 +264,27 @@ async fn a_failed_message_holds_the_order_for_a_limited_time_and_while_it_is_due
     assert_eq!(released.message.id, behind.id);
     assert_eq!(inbox.unpark(&[released.id], &released.lease_token).await, Ok(1));
     assert_eq!(inbox.holders("points-award", &["order:1"]).await, Ok(Vec::new()));
+}
+
+async fn messages_that_became_due_during_a_stop_keep_their_order(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    let messages = ["failed", "second", "third"].map(message);
+    for (message, reason) in messages.iter().zip([ParkReason::Retry, ParkReason::Behind, ParkReason::Behind])
+    {
+        let delivery = ParkDelivery { reason, aggregate: Some("order:1"), delay: LEASE, ..parked(message) };
+        inbox.park(&delivery).await.unwrap();
+    }
+    let long_ago = "'2020-01-01 00:00:00.000000'";
+    site.run(&format!("UPDATE consign_parked_delivery SET parked_at = {long_ago}, due_at = {long_ago}"))
+        .await;
+
+    for message in &messages {
+        let [due] = inbox.due("points-award", 1, LEASE).await.unwrap().try_into().unwrap();
+        assert_eq!(due.message.id, message.id);
+        // Another process that leases a later message learns from this that it must wait.
+        let holders = inbox.holders("points-award", &["order:1"]).await.unwrap();
+        assert_eq!(holders.iter().map(|holder| holder.id).min(), Some(due.id));
+        assert_eq!(inbox.unpark(&[due.id], &due.lease_token).await, Ok(1));
+    }
 }
