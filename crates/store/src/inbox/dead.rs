@@ -54,7 +54,7 @@ impl<D: Backend> Inbox<D> {
             let select = query(&Sql::own(dialect, DEAD_DELIVERY_EDGE)).set("after_id", after);
             edge = store.list(select.set("depth", EXAMINED_MAX - 1), |row| row.get::<i64>("id")).await?.pop();
         }
-        let flags = [(Flag::UNRESOLVED, true), (Flag::AFTER_ID, true), (Flag::EDGE_ID, edge.is_some())];
+        let flags = [(Flag::UNRESOLVED, true), (Flag::AFTER_ID, true), (Flag::BOUNDED, edge.is_some())];
         let text =
             Sql::own_with_flags(dialect, DEAD_DELIVERY_SELECT, flags.into_iter().chain(criteria.flags()));
         let select = criteria.bind(query(&text)).set("after_id", after).set("edge_id", edge);

@@ -91,7 +91,7 @@ impl ReplayScan<'_> {
             (Flag::BY_FROM, filter.from.is_some()),
             (Flag::BY_UNTIL, filter.until.is_some()),
             (Flag::BY_ID, !filter.ids.is_empty()),
-            (Flag::EDGE_ID, edge.is_some()),
+            (Flag::BOUNDED, edge.is_some()),
         ];
         let select = self
             .query(REPLAY_PAGE, &flags)

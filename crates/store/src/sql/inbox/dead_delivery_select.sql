@@ -10,7 +10,7 @@ WHERE "id" > 0
 -- ? reason_contains: AND @contains("reason", :reason_contains)
 -- ? older_than: AND "last_seen_at" <= @before(@now, :older_than)
 -- ? after_id: AND "id" > :after_id
--- ? edge_id: AND "id" <= :edge_id
+-- ? bounded: AND "id" <= :edge_id
 -- ? by_key: AND ("business_key" = :key OR @contains("headers", :aggregate_header))
 -- ? by_from: AND "last_seen_at" >= @timestamp(:from)
 -- ? by_to: AND "last_seen_at" <= @timestamp(:to)

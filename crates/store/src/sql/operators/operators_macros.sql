@@ -94,7 +94,7 @@ ORDER BY listed."available_at", listed."event_id" -- ? !newest
 -- @define replay_order
 scanned."event_id" -- ? !sequence
 -- ? sequence: scanned."sequence"
--- @define is_not_replayed_yet
+-- @define is_past_replay_position
 "event_id" IS NOT NULL
 -- ? id_number: AND @usable_id("event_id")
 -- ? id_bytes: AND @usable_id("event_id")

@@ -9,9 +9,9 @@ SELECT @replay_position AS position,
     @printed(@sent_or("created_at")) AS at,
     @seconds_between("created_at", @now) AS age
 FROM "outbox_event" AS scanned
-WHERE @is_not_replayed_yet
--- ? edge_id sequence: AND "sequence" <= :edge
--- ? edge_id !sequence: AND "event_id" <= :edge
+WHERE @is_past_replay_position
+-- ? bounded sequence: AND "sequence" <= :edge
+-- ? bounded !sequence: AND "event_id" <= :edge
 -- ? by_id: AND "event_id" IN (:ids)
 -- ? by_aggregate: AND "aggregate_id" = :aggregate
     AND COALESCE(@usable_id("event_id") AND "status" = 'SENT'
