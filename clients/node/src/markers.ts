@@ -154,8 +154,8 @@ export class Markers<Tx> {
 
   /** Returns true if `apply` would not run its work. It does not see or wait for a marker that is not committed. */
   async exists(tx: Tx, marker: Marker): Promise<boolean> {
-    if ((await this.#read(tx, marker)) !== undefined) return true;
-    return (await this.#read(tx, copyOf(marker), NO_VERSION)) !== undefined;
+    const values = [marker, copyOf(marker)].flatMap(({ name, key }) => [name, key]);
+    return (await this.store.query(tx, `${SELECT} UNION ALL ${SELECT}${NO_VERSION}`, values)).length > 0;
   }
 
   /** For a marker that `exists` has found. Like `apply`, it throws unless the message is a duplicate. */

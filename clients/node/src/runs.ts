@@ -24,13 +24,15 @@ const RUNNING = "running:";
 const OF_KEY = "consumer_name = ? AND aggregate = ?";
 const DELETE = `DELETE FROM @consign_progress WHERE ${OF_KEY}`;
 
-function statements(now: string, leaseEnd: string, keepExisting: string, deleteGuard: string) {
+const INSERT = "INSERT INTO @consign_progress (consumer_name, aggregate, version, state, updated_at)";
+
+function statements(now: string, leaseEnd: string, deleteGuard: string) {
+  // One column of text, because libraries return numbers and booleans in different types.
+  const row = `CONCAT(version, ',', CASE WHEN updated_at > ${now} THEN 'live' ELSE 'ended' END, ',', state)`;
   return {
-    insert: `INSERT INTO @consign_progress (consumer_name, aggregate, version, state, updated_at)
-      VALUES (?, ?, 0, 'failed', ${now}) ${keepExisting}`,
-    // One column of text, because libraries return numbers and booleans in different types.
-    select: `SELECT CONCAT(version, ',', CASE WHEN updated_at > ${now} THEN 'live' ELSE 'ended' END, ',', state)
-      FROM @consign_progress WHERE ${OF_KEY}`,
+    firstRun: `?, ?, 1, ?, ${leaseEnd}`,
+    row,
+    select: `SELECT ${row} FROM @consign_progress WHERE ${OF_KEY}`,
     start: `UPDATE @consign_progress SET version = ?, state = ?, updated_at = ${leaseEnd} WHERE ${OF_KEY}`,
     renew: `UPDATE @consign_progress SET updated_at = ${leaseEnd} WHERE ${OF_KEY} AND state = ?`,
     end: `UPDATE @consign_progress SET version = ?, state = ?, updated_at = ${now} WHERE ${OF_KEY}`,
@@ -42,18 +44,17 @@ const STATEMENTS = {
   postgres: statements(
     "clock_timestamp()",
     `clock_timestamp() + INTERVAL '${LEASE_MS / 1000} seconds'`,
-    "ON CONFLICT DO NOTHING",
     // At a stricter level, a renewal after the transaction's snapshot would make the DELETE fail.
     " AND current_setting('transaction_isolation') = 'read committed'",
   ),
-  mysql: statements(
-    "UTC_TIMESTAMP(6)",
-    `UTC_TIMESTAMP(6) + INTERVAL ${LEASE_MS / 1000} SECOND`,
-    // INSERT IGNORE would take a shared lock, with which two pushes keep each other from locking the row.
-    "ON DUPLICATE KEY UPDATE version = version",
-    "",
-  ),
+  mysql: statements("UTC_TIMESTAMP(6)", `UTC_TIMESTAMP(6) + INTERVAL ${LEASE_MS / 1000} SECOND`, ""),
 };
+
+const POSTGRES_INSERT = `${INSERT} SELECT ${STATEMENTS.postgres.firstRun}
+  WHERE NOT EXISTS (SELECT FROM @consign_progress WHERE ${OF_KEY})
+  ON CONFLICT DO NOTHING RETURNING ${STATEMENTS.postgres.row}`;
+// INSERT IGNORE would take a shared lock, with which two pushes keep each other from locking the row.
+const MYSQL_INSERT = `${INSERT} VALUES (${STATEMENTS.mysql.firstRun}) ON DUPLICATE KEY UPDATE version = version`;
 
 /** The database cannot count runs until an operator acts. */
 class RunsTableError extends ExplainedError {
@@ -89,6 +90,11 @@ interface Row {
   state: string;
 }
 
+function parseRow(text: string): Row {
+  const [runs, lease, state = ""] = text.split(",");
+  return { runs: Number(runs), hasLease: lease === "live" && state.startsWith(RUNNING), state };
+}
+
 export class Runs<Tx> {
   readonly #name: string;
   readonly #sql: ReturnType<typeof statements>;
@@ -108,9 +114,12 @@ export class Runs<Tx> {
   /** Counts a run and takes the lease, if a run may begin. `startsOver` forgets earlier runs, as after `dead requeue`. */
   async begin(marker: Marker, limit: { attempts: number; startsOver: boolean }): Promise<Start> {
     const decide = async (tx: Tx): Promise<Start> => {
-      const row = await this.#lockOrInsert(tx, marker);
+      const running = RUNNING + randomBytes(16).toString("hex");
+      const first = { marker, number: 1, state: running, leasedAt: performance.now() };
+      const row = await this.#lockOrInsert(tx, first);
       if (!row) return { kind: "busy" };
       if (await this.#deleteIfMarked(tx, marker)) return { kind: "marked" };
+      if (row.state === running) return { kind: "run", run: first };
       if (row.hasLease) return { kind: "busy" };
 
       const { runs, state } = limit.startsOver ? { runs: 0, state: "failed" } : row;
@@ -120,8 +129,7 @@ export class Runs<Tx> {
         return { kind: "used up", runs, after: state === "ending" || state === "failed" ? state : "running" };
       }
 
-      const token = randomBytes(16).toString("hex");
-      const run = { marker, number: runs + 1, state: RUNNING + token, leasedAt: performance.now() };
+      const run = { ...first, number: runs + 1, leasedAt: performance.now() };
       await this.store.query(tx, this.#sql.start, [run.number, run.state, ...this.#key(marker)]);
       return { kind: "run", run };
     };
@@ -198,12 +206,19 @@ export class Runs<Tx> {
   }
 
   /**
-   * Does not wait for the lock, because each repeated push would keep a connection while a handler or a callback
-   * hangs. Returns `undefined` if another push has locked or deleted the row.
+   * Inserts the row of the `first` run unless the key has a row. Does not wait for that row's lock, because each
+   * repeated push would keep a connection while a handler or a callback hangs. Returns `undefined` if another push
+   * has locked or deleted the row.
    */
-  async #lockOrInsert(tx: Tx, marker: Marker): Promise<Row | undefined> {
-    // The INSERT would wait for a locked row.
-    if (!(await this.#read(tx, marker))) await this.store.query(tx, this.#sql.insert, this.#key(marker));
+  async #lockOrInsert(tx: Tx, { marker, state }: Run): Promise<Row | undefined> {
+    const key = this.#key(marker);
+    // An INSERT would wait for a locked row, so both databases look first. MySQL's subquery could take locks.
+    if (this.store.driver.dialect === "postgres") {
+      const [inserted] = await this.store.query(tx, POSTGRES_INSERT, [...key, state, ...key]);
+      if (inserted) return parseRow(inserted);
+    } else if (!(await this.#read(tx, marker))) {
+      await this.store.query(tx, MYSQL_INSERT, [...key, state]);
+    }
     return this.#read(tx, marker, " FOR UPDATE SKIP LOCKED");
   }
 
@@ -216,9 +231,7 @@ export class Runs<Tx> {
 
   async #read(tx: Tx, marker: Marker, lock = ""): Promise<Row | undefined> {
     const [text] = await this.store.query(tx, this.#sql.select + lock, this.#key(marker));
-    if (!text) return undefined;
-    const [runs, lease, state = ""] = text.split(",");
-    return { runs: Number(runs), hasLease: lease === "live" && state.startsWith(RUNNING), state };
+    return text ? parseRow(text) : undefined;
   }
 
   async #write(tx: Tx, marker: Marker, runs: number, state: "failed" | "ending" | "given up" | "deleted") {

@@ -25,6 +25,8 @@ PUSHED_SUFFIX = ":pushed"
 _TABLE = "consumed_operation"
 _IS_MARKER = "consumer_name = %(name)s AND business_key = %(key)s"
 _IS_COPY = "consumer_name = %(other_name)s AND business_key = %(other_key)s"
+# consign's own markers and copies have a version, and prove no effect by themselves.
+_IS_PACKAGES_COPY = f"{_IS_COPY} AND comparison_version IS NULL"
 _COLUMNS = "consumer_name, business_key, event_id, fingerprint"
 _MARKER_ROW = "%(name)s, %(key)s, %(event_id)s, %(fingerprint)s"
 _COPY_ROW = "%(other_name)s, %(other_key)s, %(event_id)s, %(fingerprint)s, 0"
@@ -207,10 +209,9 @@ class Markers(Generic[Transaction]):
 
     def exists(self, transaction: Transaction, marker: Marker) -> bool:
         """Returns whether `apply` would find the key under either name. This takes no lock."""
-        return bool(
-            self._read(transaction, marker, is_joined=False)
-            or self._read_other(transaction, marker, locks=False)
-        )
+        select = f"SELECT 1 FROM {self._table} WHERE"
+        sql = f"{select} {_IS_MARKER} UNION ALL {select} {_IS_PACKAGES_COPY}"
+        return bool(self._driver.query(transaction, sql, marker.primary_keys))
 
     def probe(self, marker: Marker) -> Literal["absent", "partial", "final", "database failing"]:
         """Returns the marker's state after a failed attempt, and tests whether the database takes writes."""
@@ -291,8 +292,7 @@ class Markers(Generic[Transaction]):
         return count == 2
 
     def _read_other(self, transaction: Transaction, marker: Marker, locks: bool) -> list[str | None]:
-        """Skips consign's own markers and copies, which have a version and prove no effect by themselves."""
-        sql = f"SELECT fingerprint FROM {self._table} WHERE {_IS_COPY} AND comparison_version IS NULL"
+        sql = f"SELECT fingerprint FROM {self._table} WHERE {_IS_PACKAGES_COPY}"
         if locks and not is_postgres(self._driver.dialect(transaction)):
             sql += " LOCK IN SHARE MODE"
         return [row[0] for row in self._driver.query(transaction, sql, marker.primary_keys)]

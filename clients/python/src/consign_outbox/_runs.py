@@ -77,11 +77,16 @@ class Runs(Generic[Transaction]):
         """Takes the key's lease, or raises `KeyHeldError`. A fresh event starts from zero runs."""
         key = marker.key
         with self._transaction() as transaction:
-            begun, state, has_lease = self._lock(transaction, key)
+            first = Run(key, 1, _RUNNING + secrets.token_hex(16))
+            row = None if self._insert(transaction, first) else self._lock(transaction, key)
             # Without the lock, another run could commit its marker after this read.
             if self._markers.exists(transaction, marker):
                 self.delete(transaction, key)
                 return NoRun.APPLIED
+            if row is None:
+                return first
+
+            begun, state, has_lease = row
             if state.startswith(_RUNNING) and has_lease:
                 raise KeyHeldError
 
@@ -93,7 +98,7 @@ class Runs(Generic[Transaction]):
                 self._update(transaction, Run(key, begun, _ENDING), state)
                 return NoRun.ENDING if state == _ENDING else NoRun.CRASHED
 
-            run = Run(key, begun + 1, _RUNNING + secrets.token_hex(16))
+            run = Run(key, begun + 1, first.state)
             self._update(transaction, run, state, LEASE_SECONDS)
             return run
 
@@ -152,34 +157,36 @@ class Runs(Generic[Transaction]):
                     raise
             yield transaction
 
-    def _lock(self, transaction: Transaction, key: str) -> tuple[int, str, bool]:
-        """Returns the runs that have begun, the state, and whether the lease lasts.
+    def _insert(self, transaction: Transaction, run: Run) -> bool:
+        """Begins a key's first run, or returns false if the key has a row.
 
-        A running handler keeps the row locked, so this skips a locked row, and inserts only a missing one.
+        A running handler keeps the row locked, and an INSERT would wait for it, so this looks first.
         """
-        values, now = {"name": self._name, "key": key, "state": _FAILED}, self._now(transaction)
-        select = f"SELECT version, state, updated_at > {now} FROM {self._table} {_WHERE}"
+        table = self._table
+        into = f"INTO {table} (consumer_name, aggregate, version, state, updated_at)"
+        row = f"%(new_name)s, %(new_key)s, 1, %(state)s, {self._after(transaction, LEASE_SECONDS)}"
+        select = f"SELECT 1 FROM {table} {_WHERE}"
+        values = {"key": run.key, "new_name": self._name, "new_key": run.key, "state": run.state}
 
-        if self._driver.query(transaction, select, values):
-            for begun, state, has_lease in self._driver.query(
-                transaction, f"{select} FOR UPDATE SKIP LOCKED", values
-            ):
-                return begun or 0, state or "", bool(has_lease)
-            raise KeyHeldError
+        if is_postgres(self._driver.dialect(transaction)):
+            sql = f"INSERT {into} SELECT {row} WHERE NOT EXISTS ({select}) ON CONFLICT DO NOTHING"
+            return self._execute(transaction, sql, values)
+        # Within an INSERT, MySQL's SELECT could take locks.
+        if self._driver.query(transaction, select, {"name": self._name, "key": run.key}):
+            return False
+        return self._execute(transaction, f"INSERT IGNORE {into} VALUES ({row})", values)
 
-        into = (
-            f"INTO {self._table} (consumer_name, aggregate, version, state, updated_at) "
-            f"VALUES (%(name)s, %(key)s, 0, %(state)s, {now})"
-        )
-        on_postgres = is_postgres(self._driver.dialect(transaction))
-        insert = f"INSERT {into} ON CONFLICT DO NOTHING" if on_postgres else f"INSERT IGNORE {into}"
-        if not self._execute(transaction, insert, values):
-            raise KeyHeldError
-        return 0, _FAILED, False
+    def _lock(self, transaction: Transaction, key: str) -> tuple[int, str, bool]:
+        """Returns the runs that have begun, the state, and whether the lease lasts. It skips a locked row."""
+        has_lease = f"updated_at > {self._after(transaction, 0)}"
+        sql = f"SELECT version, state, {has_lease} FROM {self._table} {_WHERE} FOR UPDATE SKIP LOCKED"
+        for begun, state, is_leased in self._driver.query(transaction, sql, {"name": self._name, "key": key}):
+            return begun or 0, state or "", bool(is_leased)
+        raise KeyHeldError
 
     def _update(self, transaction: Transaction, run: Run, expected: str, lease_seconds: int = 0) -> bool:
         """MySQL counts only the rows that change, which the new time ensures."""
-        end = f"{self._now(transaction)} + INTERVAL '{lease_seconds}' SECOND"
+        end = self._after(transaction, lease_seconds)
         sql = (
             f"UPDATE {self._table} SET version = %(number)s, state = %(state)s, updated_at = {end} "
             f"{_WHERE_IN_STATE}"
@@ -190,5 +197,6 @@ class Runs(Generic[Transaction]):
     def _execute(self, transaction: Transaction, sql: str, values: Values) -> bool:
         return self._driver.execute(transaction, sql, {"name": self._name, **values}) == 1
 
-    def _now(self, transaction: Transaction) -> str:
-        return "clock_timestamp()" if is_postgres(self._driver.dialect(transaction)) else "UTC_TIMESTAMP(6)"
+    def _after(self, transaction: Transaction, seconds: int) -> str:
+        now = "clock_timestamp()" if is_postgres(self._driver.dialect(transaction)) else "UTC_TIMESTAMP(6)"
+        return f"{now} + INTERVAL '{seconds}' SECOND"
