@@ -1,8 +1,10 @@
 """How to build, lint and start the Node package and its conformance program."""
 
+from pathlib import Path
+
 from sqlalchemy import URL
 
-from projects import NPM_FLAGS, VERSION, WORK, Command, Project, Variant, plain_url
+from projects import NPM_FLAGS, ROOT, VERSION, WORK, Command, Project, Variant, plain_url
 from workers import Program
 
 NPM_INSTALL = [
@@ -15,20 +17,25 @@ NPM_INSTALL = [
 PACKAGE = Project("clients/node", build=[["npm", "ci", *NPM_FLAGS], ["npm", "pack", "--loglevel=warn"]])
 
 
+def run_eslint(base: Path, *paths: str) -> Command:
+    """All TypeScript and JavaScript is linted with the package's ESLint and its settings."""
+    eslint = PACKAGE.folder / "node_modules/.bin/eslint"
+    config = PACKAGE.folder / "eslint.config.mjs"
+    return ["env", "-C", str(base), str(eslint), "--config", str(config), "--max-warnings=0", *paths]
+
+
 def lint_node(path: str) -> list[Command]:
-    """All TypeScript is linted with the package's ESLint and its settings. The build has run tsc."""
-    eslint = [
-        str(PACKAGE.folder / "node_modules/.bin/eslint"),
-        "--config",
-        str(PACKAGE.folder / "eslint.config.mjs"),
-    ]
-    return [["env", "-C", str(WORK), *eslint, "--max-warnings=0", f"{path}/src"]]
+    """The build has run tsc."""
+    return [run_eslint(WORK, f"{path}/src")]
 
 
 PROGRAM = Project(
     "clients/conformance/node",
     build=[NPM_INSTALL, ["npm", "run", "build"]],
-    lint=[[*lint_node("clients/conformance/node")[0], "clients/node/src"]],
+    lint=[
+        run_eslint(WORK, "clients/conformance/node/src", "clients/node/src"),
+        run_eslint(ROOT, "xtask/compare/worker/node"),
+    ],
     package=PACKAGE,
 )
 # Its copy is inside that of PROGRAM, whose modules it uses.

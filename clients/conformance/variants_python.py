@@ -4,7 +4,7 @@ import sys
 
 from sqlalchemy import URL
 
-from projects import VERSION, Command, Project, Variant, lint_python, run_ruff, sqlalchemy_url
+from projects import VERSION, Command, Project, Variant, lint_python, sqlalchemy_url
 from workers import Program
 
 UV = [sys.executable, "-m", "uv", "--quiet"]
@@ -24,8 +24,10 @@ PACKAGE = Project(
 )
 PROGRAM = Project(
     "clients/conformance/python",
-    # Of the programs of `cargo xtask compare`, only the poller has its packages here, which mypy needs.
-    lint=[*lint_python("clients/conformance", "xtask/compare/poller"), *run_ruff("xtask/compare/worker")],
+    lint=[
+        *lint_python("clients/conformance", "xtask/compare/poller"),
+        *lint_python("xtask/compare/worker/python"),
+    ],
     package=PACKAGE,
 )
 
