@@ -112,13 +112,13 @@ usage: cargo xtask <command>
   compare --only push[/NAME...] [--binary FILE] [--baseline FILE] [--rounds N] [--events N] [--limit-seconds N]
           [--skip CONTENDER[,CONTENDER...]] [--random-ids] [--json]
         push from PostgreSQL to an HTTP handler with River and consign, with 8 and 100 requests at once
-        NAME: backlog growth, new_table new_ordered; growth runs only the first selected mode, with 100 requests
+        NAME: backlog growth, new_table new_unordered; growth runs only the first selected mode, with 100 requests
         defaults: a backlog of 30000 events for at most 3 s; growth drains 10000 events and ten times as many
   compare --only ordinary[/NAME...] [--binary FILE] [--baseline FILE] [--rate N] [--steady-seconds N] [--rounds N]
           [--no-poller] [--skip CONTENDER[,CONTENDER...]] [--random-ids] [--json]
         write events at random times, and deliver them with the configs of `consign init`, a poller that sleeps 100 ms,
         and River; print the database's CPU time, statements and rollbacks, and the latency
-        NAME: mysql postgres, rabbitmq push (delay); delay puts the database 20 ms away from the relays
+        NAME: mysql postgres, rabbitmq push, new_table new_unordered (delay); delay puts the database 20 ms away
         defaults: 3 rounds of 9 s at 0, 2, 50 and 500 events a second, unless --rate sets one rate (0-5000)
         consign inherits the variables CONSIGN__RELAY__*, and with ordinary/postgres also CONSIGN__STORE__SCHEMA
   compare --only worker[/NAME...] [--binary FILE] [--rounds N] [--events N] [--payload-bytes N] [--json]

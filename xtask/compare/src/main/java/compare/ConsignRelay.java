@@ -81,8 +81,8 @@ final class ConsignRelay implements Relay {
             throws Exception {
         ConsignRelay relay = new ConsignRelay(binary, servers.newFolder(), Map.of(DASHBOARD, ANY_PORT));
         List<String> init = new ArrayList<>(List.of("init", "--database", storeUrl, "--push-to", handlerUrl, "--yes"));
-        if (contender.mode == Options.Mode.NEW_ORDERED) {
-            init.add("--ordered=yes");
+        if (contender.mode == Options.Mode.NEW_UNORDERED) {
+            init.add("--ordered=no");
         }
         relay.run(init.toArray(String[]::new));
         if (contender.requests != DEFAULT_REQUESTS) {

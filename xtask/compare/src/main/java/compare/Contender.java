@@ -32,12 +32,12 @@ enum Contender {
     /** From here on, the number in a name is that of the concurrent requests to the {@link PushHandler}. */
     RIVER_8(null, false, 10_000, 8),
     PUSH_8(Mode.NEW_TABLE, false, 10_000, 8),
-    PUSH_ORDERED_8(Mode.NEW_ORDERED, false, 10_000, 8),
+    PUSH_UNORDERED_8(Mode.NEW_UNORDERED, false, 10_000, 8),
     BASELINE_PUSH_8(Mode.NEW_TABLE, true, 10_000, 8),
-    BASELINE_PUSH_ORDERED_8(Mode.NEW_ORDERED, true, 10_000, 8),
+    BASELINE_PUSH_UNORDERED_8(Mode.NEW_UNORDERED, true, 10_000, 8),
     RIVER_100(null, false, 10_000, 100),
     PUSH_100(Mode.NEW_TABLE, false, 10_000, 100),
-    PUSH_ORDERED_100(Mode.NEW_ORDERED, false, 10_000, 100);
+    PUSH_UNORDERED_100(Mode.NEW_UNORDERED, false, 10_000, 100);
 
     /** consign's mode, or null for the other contenders. */
     final Mode mode;
@@ -76,7 +76,7 @@ enum Contender {
     }
 
     boolean hasNewTable() {
-        return mode == Mode.NEW_TABLE || mode == Mode.NEW_ORDERED || this == POLLER_ON_NEW_TABLE;
+        return mode == Mode.NEW_TABLE || mode == Mode.NEW_UNORDERED || this == POLLER_ON_NEW_TABLE;
     }
 
     boolean hasSourceTable() {

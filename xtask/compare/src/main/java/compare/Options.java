@@ -57,8 +57,8 @@ record Options(
         LEAN,
         /** The config that {@code consign init --yes} writes for a {@link NewTable}. */
         NEW_TABLE,
-        /** The same with {@code --ordered yes}. Only for pushes. */
-        NEW_ORDERED,
+        /** The same with {@code --ordered no}. Only for pushes. */
+        NEW_UNORDERED,
         /** The default mode on a table with a sent marker. */
         SOURCE_TABLE,
         /** Ordered mode on that table. */
@@ -120,15 +120,15 @@ record Options(
         boolean isPush = !wire && !isOrdinary && only.contains(name(Broker.Kind.PUSH));
         if (isOrdinary) {
             completeNames(only, "ordinary", List.of(List.of("mysql", "postgres"), List.of("rabbitmq", "push"),
-                    List.of("new_table")));
+                    List.of("new_table", "new_unordered")));
         } else if (isPush) {
             completeNames(only, "push", List.of(List.of("postgres"), List.of("backlog", "growth"),
-                    List.of("new_table", "new_ordered")));
+                    List.of("new_table", "new_unordered")));
             if (keys.isPresent()) {
                 throw new IllegalArgumentException("--keys does not apply to push, which always has 10000 keys");
             }
-        } else if (only.contains(name(Mode.NEW_ORDERED))) {
-            throw new IllegalArgumentException("the mode `new_ordered` needs `--only push`");
+        } else if (only.contains(name(Mode.NEW_UNORDERED))) {
+            throw new IllegalArgumentException("the mode `new_unordered` needs `--only push` or `--only ordinary`");
         }
         int limitSeconds = limit.orElse(isPush ? 3 : 10);
         List<Database.Kind> databases = take(only, Database.Kind.values(), List.of(Database.Kind.values()));
@@ -236,7 +236,8 @@ record Options(
         if (workload == Workload.ORDINARY) {
             return switch (contender) {
                 case NEW_TABLE, BASELINE_NEW_TABLE -> broker == Broker.Kind.RABBITMQ;
-                case PUSH_8, BASELINE_PUSH_8, RIVER_8 -> broker == Broker.Kind.PUSH;
+                case PUSH_8, BASELINE_PUSH_8, PUSH_UNORDERED_8, BASELINE_PUSH_UNORDERED_8, RIVER_8 ->
+                        broker == Broker.Kind.PUSH;
                 case POLLER -> poller;
                 default -> false;
             };
@@ -269,7 +270,7 @@ record Options(
     /** Returns whether the mode drains a {@link KeyedBacklog} in this workload. */
     private boolean hasKeyedBacklog(Mode mode, Workload workload, Broker.Kind broker) {
         boolean hasWorkload = switch (mode) {
-            case APPEND_ONLY, LEAN, NEW_ORDERED -> false;
+            case APPEND_ONLY, LEAN, NEW_UNORDERED -> false;
             case NEW_TABLE, SOURCE_TABLE -> workload == Workload.BACKLOG && poller || workload == Workload.GROWTH;
             case SOURCE_ORDERED -> workload == Workload.BACKLOG && poller;
         };

@@ -158,6 +158,7 @@ final class Report {
         return List.of(
                 "Medians of %d rounds. Ratios are taken within a round.".formatted(options.rounds()),
                 "Push: the config of `consign init --push-to URL --yes`. A name ends in the concurrent requests.",
+                "That config keeps the order. The unordered rows add `--ordered no`.",
                 "CPU time is in µs per event. The column `broker` is the handler, and `relay` is the sender.",
                 "A backlog has 10,000 keys. Except in growth, it ends after at most %d s."
                         .formatted(options.limitSeconds()),
@@ -170,6 +171,7 @@ final class Report {
                 "Medians of %d rounds of %d s. Ratios are taken within a round. Every event arrived exactly once."
                         .formatted(options.rounds(), options.steadySeconds()),
                 "new_table is the config of `consign init --yes`. push_8 adds `--push-to`, and has 8 requests at once.",
+                "Both keep the order. push_unordered_8 adds `--ordered no`.",
                 "The poller has a plain table, and sleeps 100 ms. River's FetchCooldown is 1 ms instead of 100.",
                 "CPU time is in per cent of a core. The database's figures include the producers' transactions.",
                 "Rollbacks: their share of all transactions. MySQL does not count those in autocommit mode.",
