@@ -189,16 +189,17 @@ async fn dry_run_evaluates_the_guard() {
     deployment
         .run(
             "INSERT INTO consign_progress (consumer_name, aggregate, version, updated_at)
-             VALUES ('points-award', 'order:42', 1, NOW(6))",
+             VALUES ('points-award', 'order:42', 2, NOW(6))",
         )
         .await;
 
     assert_eq!(version("1")["result"], "stale");
-    assert_eq!(version("2")["result"], "applied");
-    assert_eq!(version("2")["aggregate"], "order:42");
+    assert_eq!(version("2")["result"], "conflict", "a new key with the last applied version");
+    assert_eq!(version("3")["result"], "applied");
+    assert_eq!(version("3")["aggregate"], "order:42");
     assert_eq!(version("x")["result"], "refused");
     assert_eq!(dry_run(&deployment, &config, PAID, &[]).code, 3, "without a version");
-    assert_eq!(deployment.number("SELECT version FROM consign_progress").await, 1);
+    assert_eq!(deployment.number("SELECT version FROM consign_progress").await, 2);
 }
 
 /// Creates a folder with a SQLite config and its tables. `more` is appended to the consumer's config.

@@ -94,8 +94,10 @@ async fn doctor_has_no_queue_findings_for_a_service_that_only_publishes() {
     for external in ["", ", declared_elsewhere = true"] {
         let exchange = format!("exchange = {{ name = \"{}\"{external} }}", deployment.name);
         let route = "[[route]]\nevent_type = \"*\"\ndestination = \"main\"\n";
+        let config = config(&deployment, &exchange, route);
+        run_command(&["migrate"], &config).assert_success();
 
-        let output = run_command(&["doctor", "--json"], &config(&deployment, &exchange, route));
+        let output = run_command(&["doctor", "--json"], &config);
 
         assert_eq!(errors(&output.json()), Vec::<String>::new(), "{}", output.stdout);
     }

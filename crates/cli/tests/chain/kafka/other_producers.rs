@@ -3,7 +3,7 @@
 use consign_testkit::waiting::PATIENCE;
 
 use super::{POINTS, start_service};
-use crate::harness::command::{doctor_finding, until_problem};
+use crate::harness::command::{doctor_finding, run_command, until_problem};
 use crate::harness::kafka::EXAMPLE;
 use crate::harness::{Deployment, assert_contains};
 
@@ -43,6 +43,9 @@ async fn a_key_from_a_records_position_is_reported_until_the_id_header_is_named(
     let text = std::fs::read_to_string(&deployment.config).unwrap();
     std::fs::write(&deployment.config, text.replace("type_header", "id_header = 'cap-msg-id'\ntype_header"))
         .unwrap();
+    // The header changes the key.
+    let consumer = format!("{}-award", deployment.name);
+    run_command(&["confirm", "--consumer", &consumer], &deployment.config).assert_success();
     let program = start_service(&deployment).await;
     produce_twice("m2");
 
