@@ -9,7 +9,7 @@ name: consign-points
 
 services:
   consign:
-    image: consign:0.2.0
+    image: consign:0.3.0
     pull_policy: build
     build:
       context: ..

@@ -75,7 +75,7 @@ spec:
         # Both steps are safe to repeat. --online fails instead of blocking the producers' writes. The topology is
         # applied even if the migration of one outbox has failed.
         - name: migrate
-          image: consign:0.2.0
+          image: consign:0.3.0
           command: [sh, -c, "consign migrate --online; migrated=$?; consign topology apply && exit $migrated"]
           env:
             - name: DATABASE_URL
@@ -146,7 +146,7 @@ spec:
 
       containers:
         - name: consign
-          image: consign:0.2.0
+          image: consign:0.3.0
           args: [run]
           env:
             - name: DATABASE_URL

@@ -17,7 +17,7 @@ from servers import variable
 
 ROOT = Path(__file__).resolve().parents[2]
 WORK = Path(variable("WORK"))
-VERSION = "0.2.0"
+VERSION = "0.3.0"
 
 Command = Sequence[str]
 

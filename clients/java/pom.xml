@@ -4,7 +4,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>consign</groupId>
   <artifactId>consign-outbox</artifactId>
-  <version>0.2.0</version>
+  <version>0.3.0</version>
   <description>Write events to consign's transactional outbox, and consume them idempotently</description>
   <licenses>
     <license><name>Apache-2.0</name></license>

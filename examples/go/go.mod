@@ -3,7 +3,7 @@ module shop
 go 1.25.0
 
 require (
-	consign-outbox v0.2.0
+	consign-outbox v0.3.0
 	github.com/jackc/pgx/v5 v5.13.0
 	github.com/rabbitmq/amqp091-go v1.17.0
 )

@@ -9,7 +9,7 @@
   <artifactId>sales</artifactId>
   <version>1.0</version>
   <dependencies>
-    <dependency><groupId>consign</groupId><artifactId>consign-outbox</artifactId><version>0.2.0</version></dependency>
+    <dependency><groupId>consign</groupId><artifactId>consign-outbox</artifactId><version>0.3.0</version></dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-jdbc</artifactId>
     </dependency>

@@ -3,7 +3,7 @@ module conformance
 go 1.25.0
 
 require (
-	consign-outbox v0.2.0
+	consign-outbox v0.3.0
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/jackc/pgx/v5 v5.13.0
 	go.opentelemetry.io/otel v1.44.0

@@ -3,7 +3,7 @@ module consign-outbox/gormstore
 go 1.25.0
 
 require (
-	consign-outbox v0.2.0
+	consign-outbox v0.3.0
 	gorm.io/gorm v1.31.2
 )
 

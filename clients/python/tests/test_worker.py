@@ -153,9 +153,9 @@ def test_database_url_replaces_the_derived_one(stub: Path) -> None:
 
 def test_command_package_is_found_without_the_path(stub: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """pip lists a wheel's script by its path from site-packages."""
-    metadata = stub.parent / "site-packages/consign_outbox_cli-0.2.0.dist-info"
+    metadata = stub.parent / "site-packages/consign_outbox_cli-0.3.0.dist-info"
     metadata.mkdir(parents=True)
-    (metadata / "METADATA").write_text("Name: consign-outbox-cli\nVersion: 0.2.0\n")
+    (metadata / "METADATA").write_text("Name: consign-outbox-cli\nVersion: 0.3.0\n")
     (metadata / "RECORD").write_text("../consign,,\n")
     monkeypatch.syspath_prepend(metadata.parent)
     monkeypatch.setenv("PATH", "")

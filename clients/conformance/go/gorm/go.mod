@@ -4,8 +4,8 @@ go 1.25.0
 
 require (
 	conformance v0.0.0
-	consign-outbox v0.2.0
-	consign-outbox/gormstore v0.2.0
+	consign-outbox v0.3.0
+	consign-outbox/gormstore v0.3.0
 	gorm.io/driver/mysql v1.6.0
 	gorm.io/driver/postgres v1.6.3
 	gorm.io/gorm v1.31.2
