@@ -1,4 +1,4 @@
-//! The task runner of this repository: `cargo xtask services|test|tidy|docs|model|explore|mutants|fuzz|torture|cost|compare|dump|dist`.
+//! The task runner of this repository: `cargo xtask services|test|tidy|docs|model|sim|explore|mutants|fuzz|torture|cost|compare|dump|dist`.
 //!
 //! - [`services`] runs real servers for the tests, from privately unpacked Debian packages.
 //! - [`test`] runs the tests that need servers, and linters such as [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
@@ -73,6 +73,9 @@ usage: cargo xtask <command>
   kafka-toolchain              check for the packages that the feature `kafka` needs; install them as root
   model [--ci | --full] [--json] [--trace GUARD]
         check every state of the protocol models, then check that disabling each guard causes a violation
+  sim [--seeds A..B] [--threads N] [--json]
+        run the simulator on these seeds (default 0..10000), and reduce the first failure to a minimal case
+  sim --replay SEED [--all]    print the trace of one seed
   explore [--seeds N] [--from SEED]
         run the simulator on new random seeds, a million by default (`test` uses fixed seeds)
   mutants [--json]
@@ -164,6 +167,7 @@ fn main() -> ExitCode {
         ["kafka-toolchain"] => services::host::kafka_toolchain().map(|()| ExitCode::SUCCESS),
         ["tidy"] => tidy::run(),
         ["model", rest @ ..] => model::run(rest),
+        ["sim", rest @ ..] => simulate::sim(rest),
         ["explore", rest @ ..] => simulate::explore(rest),
         ["mutants", rest @ ..] => simulate::mutants(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),

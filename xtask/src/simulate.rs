@@ -1,9 +1,9 @@
-//! Runs the simulator: on fixed seeds for the tests, on new seeds for `explore`, and for mutation testing.
+//! Runs the simulator: on given seeds, on fixed seeds for the tests, on new seeds for `explore`, and for mutation testing.
 
 use std::fmt::Write as _;
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
-use std::process::{ExitCode, Stdio};
+use std::process::{Command, ExitCode, Stdio};
 
 use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
@@ -14,6 +14,19 @@ use crate::workspace;
 const TEST_SEEDS: Range<u64> = 0..100_000;
 /// The default number of seeds for `cargo xtask explore`.
 const EXPLORED_SEEDS: u64 = 1_000_000;
+/// The arguments of cargo that select the optimised build of the simulator.
+const BUILD: [&str; 6] = ["--package", "consign-sim", "--profile", "sim", "--features", "mutants"];
+
+/// `cargo xtask sim`: passes the arguments to the simulator's program.
+pub fn sim(words: &[&str]) -> Result<ExitCode> {
+    workspace::exit_code_of(program().args(words))
+}
+
+fn program() -> Command {
+    let mut cargo = workspace::cargo();
+    cargo.args(["run", "--quiet"]).args(BUILD).arg("--");
+    cargo
+}
 
 /// Runs the `sim` step of `cargo xtask test --full`: the fixed seeds, the regression seeds and the mutants.
 pub fn run() -> Result<()> {
@@ -43,9 +56,9 @@ fn explored(words: &[&str], block: u64) -> Result<Range<u64>> {
 
 /// Runs the simulator's tests in the `sim` profile, optionally filtered by `only`.
 fn simulate(seeds: &Range<u64>, only: Option<&str>) -> Result<()> {
-    println!("seeds {seeds:?}; to print the trace of one seed, run: consign sim --replay SEED");
+    println!("seeds {seeds:?}; to print the trace of one seed, run: cargo xtask sim --replay SEED");
     let mut cargo = workspace::cargo();
-    cargo.args(["test", "-p", "consign-sim", "--test", "runs", "--profile", "sim", "--features", "mutants"]);
+    cargo.args(["test", "--test", "runs"]).args(BUILD);
     cargo.args(["--", "--nocapture"]).args(only);
     cargo.env("CONSIGN_SIM_SEEDS", format!("{}..{}", seeds.start, seeds.end));
     let status = cargo.status().context("cannot run the simulator")?;
@@ -68,10 +81,8 @@ pub fn mutants(words: &[&str]) -> Result<ExitCode> {
     if words.iter().any(|word| *word != "--json") {
         bail!("`xtask mutants` accepts only the option --json");
     }
-    let mut cargo = workspace::cargo();
-    cargo.args(["run", "--quiet", "-p", "consign-sim", "--profile", "sim", "--features", "mutants"]);
-    cargo.args(["--example", "mutants", "--", "--json"]).stderr(Stdio::inherit());
-    let output = cargo.output().context("cannot run the simulator")?;
+    let output = program().args(["--mutants", "--json"]).stderr(Stdio::inherit()).output();
+    let output = output.context("cannot run the simulator")?;
     let mut document: Value =
         serde_json::from_slice(&output.stdout).context("cannot parse the simulator's output as JSON")?;
     let mut windows = Vec::new();

@@ -21,8 +21,6 @@ pub mod reload;
 pub mod replay;
 pub mod retry;
 pub mod run;
-#[cfg(feature = "tools")]
-pub mod sim;
 pub mod skip;
 pub mod sql;
 pub mod status;

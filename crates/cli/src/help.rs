@@ -13,7 +13,7 @@ pub const GROUPS: [(&str, &[&str]); 6] = [
         "Repair",
         &["pause", "resume", "retry", "dead", "conflicts", "calls", "reconcile", "replay", "skip", "confirm"],
     ),
-    ("Test and measure", &["demo", "bench", "lab", "sim", "stub"]),
+    ("Test and measure", &["demo", "bench", "lab", "stub"]),
     ("Shell and editor", &["completions", "schema"]),
 ];
 

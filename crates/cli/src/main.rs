@@ -162,9 +162,6 @@ enum Command {
     #[command(hide = true)]
     #[cfg(all(unix, feature = "tools"))]
     LabLife(consign_lab::LifeArguments),
-    /// Test the relay and consumer logic in a deterministic fault simulator.
-    #[cfg(feature = "tools")]
-    Sim(command::sim::Arguments),
 }
 
 impl Command {
@@ -284,8 +281,6 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Stub(arguments) => command::stub::run(arguments).await,
         #[cfg(all(unix, feature = "tools"))]
         Command::LabLife(arguments) => consign_lab::live(arguments).await.map(|()| Exit::Fine),
-        #[cfg(feature = "tools")]
-        Command::Sim(arguments) => command::sim::run(&arguments),
     }
 }
 

@@ -1,5 +1,7 @@
 //! Checks the allowed dependencies between crates, which point from the application down to the core.
 
+use std::path::Path;
+
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
@@ -15,7 +17,8 @@ struct Rule {
 /// Crates that a broker client must not depend on.
 const NOT_A_CLIENTS: &[&str] = &["consign", "consign-broker", "consign-core", "consign-store"];
 
-const TESTKIT: &str = "consign-testkit";
+/// The folders of the crates that are part of the library or the binary.
+const SHIPPED: [&str; 2] = ["crates", "tools"];
 
 const RULES: &[Rule] = &[
     Rule {
@@ -70,7 +73,7 @@ const RULES: &[Rule] = &[
     Rule { package: "consign-failpoint", never: &["consign*"], why: "every crate may have crash points" },
     Rule { package: "seeded-fuzz", never: &["consign*"], why: "every crate may have fuzz targets" },
     Rule {
-        package: TESTKIT,
+        package: "consign-testkit",
         never: &["consign*"],
         why: "test fixtures must not share code with the product they check",
     },
@@ -135,11 +138,7 @@ const RESERVED: &[Reserved] = &[
         users: &["consign-cli"],
         why: "product crates must not depend on the lab",
     },
-    Reserved {
-        package: "consign-sim",
-        users: &["consign-cli"],
-        why: "all other crates must run real components only",
-    },
+    Reserved { package: "consign-sim", users: &[], why: "all other crates must run real components only" },
 ];
 
 pub fn check() -> Result<Vec<String>> {
@@ -155,22 +154,25 @@ pub fn check() -> Result<Vec<String>> {
 /// Returns a finding for each forbidden dependency of a package.
 fn findings(package: &Value) -> Vec<String> {
     let name = package["name"].as_str().unwrap_or_default();
-    let manifest = package["manifest_path"].as_str().unwrap_or_default();
-    let root = workspace::root();
-    let manifest = manifest.strip_prefix(root.to_str().unwrap_or_default()).unwrap_or(manifest);
-    let manifest = manifest.trim_start_matches('/');
+    let manifest = path_in_repository(&package["manifest_path"]);
+    let ships = SHIPPED.iter().any(|folder| manifest.starts_with(folder));
     let dependencies = package["dependencies"].as_array().map(Vec::as_slice).unwrap_or_default();
     dependencies
         .iter()
         .filter_map(|entry| {
             let dependency = entry["name"].as_str()?;
-            let ships_testkit =
-                dependency == TESTKIT && manifest.starts_with("crates/") && entry["kind"] != "dev";
-            let why =
-                why_not(name, dependency).or(ships_testkit.then_some("list it under [dev-dependencies]"))?;
-            Some(format!("{manifest}:1: {name} must not depend on {dependency}: {why}"))
+            let ships_proof =
+                ships && entry["kind"] != "dev" && path_in_repository(&entry["path"]).starts_with("proof");
+            let advice = "the crates in proof/ do not ship, so list it under [dev-dependencies]";
+            let why = why_not(name, dependency).or(ships_proof.then_some(advice))?;
+            Some(format!("{}:1: {name} must not depend on {dependency}: {why}", manifest.display()))
         })
         .collect()
+}
+
+fn path_in_repository(path: &Value) -> &Path {
+    let path = Path::new(path.as_str().unwrap_or_default());
+    path.strip_prefix(workspace::root()).unwrap_or(path)
 }
 
 /// Returns the reason why the dependency is forbidden, or `None` if it is allowed.
@@ -231,13 +233,24 @@ mod tests {
     }
 
     #[test]
-    fn testkit_is_independent_and_only_a_dev_dependency_of_the_product() {
-        let mut store = package("consign-store", &[TESTKIT]);
-        assert!(findings(&store).is_empty());
-        store["dependencies"][0]["kind"] = Value::Null;
+    fn testkit_is_independent_of_the_product() {
+        assert_eq!(findings(&package("consign-testkit", &["consign-core", "sqlx"])).len(), 1);
+    }
 
-        assert_eq!(findings(&store).len(), 1);
-        assert_eq!(findings(&package(TESTKIT, &["consign-core", "sqlx"])).len(), 1);
+    #[test]
+    fn only_the_tests_of_a_shipped_crate_may_depend_on_proof() {
+        let found = |manifest: &str, kind: Option<&str>| {
+            let root = workspace::root();
+            let dependency = json!({ "name": "new", "kind": kind, "path": root.join("proof/new") });
+            let package =
+                json!({ "name": "x", "manifest_path": root.join(manifest), "dependencies": [dependency] });
+            findings(&package).len()
+        };
+
+        for shipped in ["crates/x/Cargo.toml", "tools/x/Cargo.toml"] {
+            assert_eq!([None, Some("build"), Some("dev")].map(|kind| found(shipped, kind)), [1, 1, 0]);
+        }
+        assert_eq!(found("proof/x/Cargo.toml", None), 0);
     }
 
     #[test]

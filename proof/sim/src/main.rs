@@ -1,26 +1,29 @@
-//! `consign sim`: the deterministic simulator. It needs no config, no database and no broker.
+//! `cargo xtask sim`: runs a range of seeds, replays one seed, or runs the mutants.
 
 use std::ops::Range;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::process::ExitCode;
 use std::time::Instant;
 
-use consign_operations::output::{self, Exit, Progress};
+// Unlike the standard macros, these do not panic if the reader of a pipe has exited, as `head` does.
+use anstream::{print, println};
+use clap::Parser;
 use consign_sim::options::{Cut, Options};
 use consign_sim::render;
 use consign_sim::run::{run_options, run_range};
 use consign_sim::shrink::shrink;
+use indicatif::ProgressBar;
 
-#[derive(Debug, clap::Args)]
+/// Test the relay and consumer logic in a deterministic fault simulator.
+#[derive(Debug, Parser)]
 #[command(
-    after_help = "Examples:\n  consign sim --seeds 0..100000\n  consign sim --seeds 0..100000 --threads 2 --json\n  \
-         consign sim --replay 4711\n  consign sim --replay 4711 --all\n  consign sim --mutants\n\nRuns the \
+    bin_name = "cargo xtask sim",
+    after_help = "Examples:\n  cargo xtask sim --seeds 0..100000 --json\n  cargo xtask sim --replay 4711\n\nRuns the \
          real relay and consumer logic against a simulated database, broker, network and clock, with \
          injected faults. The same seed always gives the same run. A failing run is reduced to a minimal \
          case and printed as a table. Exits with 1 if an invariant is violated, or if a range of 100,000 or \
          more seeds misses one of the situations that it should cover."
 )]
-pub struct Arguments {
+struct Arguments {
     /// Range of seeds to run, including A and excluding B.
     #[arg(long, value_name = "A..B", default_value = "0..10000", value_parser = parse_range)]
     seeds: Range<u64>,
@@ -33,8 +36,8 @@ pub struct Arguments {
     /// Print every step of the replayed seed, without reducing a failure.
     #[arg(long, requires = "replay")]
     all: bool,
-    /// Disable one safeguard at a time, and print how many seeds it takes to violate an invariant. Needs a
-    /// build with `--features mutants`, which releases never have.
+    /// Disable one safeguard at a time, and print how many seeds it takes to violate an invariant.
+    #[cfg(feature = "mutants")]
     #[arg(long, conflicts_with_all = ["seeds", "replay"])]
     mutants: bool,
     /// Print one JSON document.
@@ -50,39 +53,39 @@ fn parse_range(text: &str) -> Result<Range<u64>, String> {
     }
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
+fn main() -> ExitCode {
+    if passes(&Arguments::parse()) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn passes(arguments: &Arguments) -> bool {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     let threads = arguments.threads.map_or(processors, usize::from);
+    #[cfg(feature = "mutants")]
     if arguments.mutants {
-        run_mutants(threads, arguments.json)
-    } else if let Some(seed) = arguments.replay {
-        replay_seed(seed, arguments.all)
-    } else {
-        run_seeds(arguments.seeds.clone(), threads, arguments.json)
+        return mutants_are_caught(threads, arguments.json);
+    }
+    match arguments.replay {
+        Some(seed) => replay_passes(seed, arguments.all),
+        None => seeds_pass(arguments.seeds.clone(), threads, arguments.json),
     }
 }
 
-fn run_seeds(range: Range<u64>, threads: usize, json: bool) -> anyhow::Result<Exit> {
+fn seeds_pass(range: Range<u64>, threads: usize, json: bool) -> bool {
     let began = Instant::now();
-    let all = range.end - range.start;
-    let done = AtomicU64::new(0);
-    let progress = Mutex::new(Progress::start());
-    let report = run_range(range, threads, &|seeds| {
-        let done = done.fetch_add(seeds, Ordering::Relaxed) + seeds;
-        if let Ok(mut progress) = progress.lock() {
-            progress.update(|| format!("{done} of {all} seeds"));
-        }
-    });
+    let progress = ProgressBar::new(range.end - range.start);
+    let report = run_range(range, threads, &|seeds| progress.inc(seeds));
+    progress.finish_and_clear();
+
     let took = began.elapsed();
     if json {
-        output::print(report.json(took) + "\n")?;
+        println!("{}", report.json(took));
     } else {
-        output::print(report.text(took))?;
+        print!("{}", report.text(took));
         if let Some((seed, _)) = report.violations.first() {
-            output::print(format_failure(*seed))?;
+            print!("{}", format_failure(*seed));
         }
     }
-    Ok(if report.passed() { Exit::Fine } else { Exit::Failed })
+    report.passed()
 }
 
 /// Reduces a failing seed to a minimal case and formats it as a table.
@@ -98,37 +101,26 @@ fn format_failure(seed: u64) -> String {
     )
 }
 
-fn replay_seed(seed: u64, all: bool) -> anyhow::Result<Exit> {
+fn replay_passes(seed: u64, all: bool) -> bool {
     let outcome = run_options(Options::draw(seed), Cut::default(), true);
     let failed = outcome.violation.is_some();
     if failed && !all {
-        output::print(format_failure(seed))?;
+        print!("{}", format_failure(seed));
     } else {
         let world = render::world(&Options::draw(seed), &Cut::default());
-        output::print(format!("seed {seed}:\n{world}\n{}", render::table(&outcome, all)))?;
+        print!("seed {seed}:\n{world}\n{}", render::table(&outcome, all));
     }
-    output::print(format!("trace hash {:016x}\n", outcome.trace_hash))?;
-    Ok(if failed { Exit::Failed } else { Exit::Fine })
+    println!("trace hash {:016x}", outcome.trace_hash);
+    !failed
 }
 
 #[cfg(feature = "mutants")]
-fn run_mutants(threads: usize, json: bool) -> anyhow::Result<Exit> {
+fn mutants_are_caught(threads: usize, json: bool) -> bool {
     use consign_sim::mutants::{self, SEEDS_MAX};
 
     let verdicts = mutants::run_mutants(SEEDS_MAX, threads);
-    output::print(if json { mutants::json(&verdicts) + "\n" } else { mutants::text(&verdicts) })?;
-    let caught = verdicts.iter().all(|verdict| verdict.caught.is_some());
-    Ok(if caught { Exit::Fine } else { Exit::Failed })
-}
-
-#[cfg(not(feature = "mutants"))]
-#[expect(clippy::unnecessary_wraps, reason = "the variant for the `mutants` feature can fail to print")]
-fn run_mutants(_: usize, _: bool) -> anyhow::Result<Exit> {
-    eprintln!(
-        "error: this binary cannot disable its safeguards: run `cargo xtask mutants`, or build it with \
-         `--features mutants`"
-    );
-    Ok(Exit::Usage)
+    print!("{}", if json { mutants::json(&verdicts) + "\n" } else { mutants::text(&verdicts) });
+    verdicts.iter().all(|verdict| verdict.caught.is_some())
 }
 
 #[cfg(test)]
