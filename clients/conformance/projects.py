@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 
 from sqlalchemy import URL
@@ -40,6 +41,13 @@ ENVIRONMENT = {
     "CHECKPOINT_DISABLE": "1",
     "PRISMA_SCHEMA_ENGINE_BINARY": shutil.which("true") or "",
 }
+# Linters read beyond their project, so a change in any of these folders repeats all of them.
+LINTED = ("clients", "examples", "packaging", "xtask/compare")
+# The linters that neither requirements.txt nor a project's own files pin.
+HOST_LINTERS = ("node --version", "go version", "javac --version", "mvn --version", "rubocop --version")
+
+# The digest of each project that this process has prepared.
+_prepared: dict[str, str] = {}
 
 
 @dataclass(frozen=True)
@@ -50,6 +58,8 @@ class Project:
     build: Sequence[Command] = ()
     lint: Sequence[Command] = ()
     package: "Project | None" = None
+    # Puts the artifact into a place that other checkouts write to as well, so `check` always runs this.
+    install: Sequence[Command] = ()
 
     @property
     def folder(self) -> Path:
@@ -64,18 +74,36 @@ class Project:
 
     def prepare(self) -> str:
         """Copies and builds the project, unless the last build had the same inputs. Returns their digest."""
-        source = ROOT / self.path
-        listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-        names = subprocess.check_output(listing, cwd=source, text=True).split("\0")
+        if repr(self) not in _prepared:
+            _prepared[repr(self)] = self._build()
+        return _prepared[repr(self)]
+
+    def check(self) -> None:
+        """Also lints the project, unless this build has passed the same linters on the same files."""
+        digest = digest_of((self.prepare(), self.lint, linters_inputs()))
+        for command in self.install:
+            self.run(command)
+
+        stamp = self._stamp(".linted")
+        if stamp.exists() and stamp.read_text() == digest:
+            return
+        for command in self.lint:
+            require_linted(command)
+            self.run(command)
+        stamp.write_text(digest)
+
+    def _build(self) -> str:
+        paths = list_files(self.path)
         # The copy would hide that pip refuses a link out of the package, and that npm and Go leave it out.
-        assert not any((source / name).is_symlink() for name in names), f"{self.path} has a symbolic link"
-        files = {name: (source / name).read_bytes() for name in sorted(names) if (source / name).is_file()}
-        inputs = (files, self.build, ENVIRONMENT, self.package and self.package.prepare())
-        digest = hashlib.sha256(repr(inputs).encode()).hexdigest()
-        stamp = WORK / "built" / self.path.replace("/", "-")
+        assert not any(path.is_symlink() for path in paths), f"{self.path} has a symbolic link"
+        files = read_files(paths, ROOT / self.path)
+        digest = digest_of((files, self.build, ENVIRONMENT, self.package and self.package.prepare()))
+        stamp = self._stamp()
         if stamp.exists() and stamp.read_text() == digest and self.folder.exists():
             return digest
+
         stamp.unlink(missing_ok=True)
+        self._stamp(".linted").unlink(missing_ok=True)
         shutil.rmtree(self.folder, ignore_errors=True)
         for name, content in files.items():
             (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
@@ -86,10 +114,40 @@ class Project:
         stamp.write_text(digest)
         return digest
 
-    def check(self) -> None:
-        self.prepare()
-        for command in self.lint:
-            self.run(command)
+    def _stamp(self, suffix: str = "") -> Path:
+        """`run` deletes these files whenever it installs other Python packages."""
+        return WORK / "built" / (self.path.replace("/", "-") + suffix)
+
+
+def list_files(*pathspecs: str) -> list[Path]:
+    """Returns the files that git tracks or could add."""
+    listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", *pathspecs]
+    names = subprocess.check_output(listing, cwd=ROOT, text=True).split("\0")
+    return [ROOT / name for name in sorted(names) if name]
+
+
+def read_files(paths: Iterable[Path], folder: Path) -> dict[str, bytes]:
+    return {str(path.relative_to(folder)): path.read_bytes() for path in paths if path.is_file()}
+
+
+def digest_of(inputs: object) -> str:
+    return hashlib.sha256(repr(inputs).encode()).hexdigest()
+
+
+@cache
+def linters_inputs() -> str:
+    """Returns a digest of the host's linters, of LINTED, and of the root's files, which could be settings."""
+    commands = (command.split() for command in HOST_LINTERS)
+    environment = {**os.environ, **ENVIRONMENT}
+    versions = [subprocess.check_output(each, env=environment) for each in commands if shutil.which(each[0])]
+    root_files = (":(glob)*", ":(glob,exclude)*.md", ":(glob,exclude)Cargo.*")
+    return digest_of((versions, read_files(list_files(*LINTED, *root_files), ROOT)))
+
+
+def require_linted(command: Command) -> None:
+    for path in (Path(argument) for argument in command):
+        is_watched = any(path.is_relative_to(ROOT / folder) for folder in LINTED)
+        assert is_watched or ROOT not in path.parents, f"a change of {path} would go unlinted: extend LINTED"
 
 
 @dataclass(frozen=True)

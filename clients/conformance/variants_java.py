@@ -11,8 +11,8 @@ PACKAGE = Project(
     "clients/java",
     build=[[*MAVEN, "install"]],
     # One run covers the conformance program and the examples too, because Maven starts slowly.
-    # It also installs the jar again, which another checkout may have replaced in the local repository.
-    lint=[[*MAVEN, "install", "checkstyle:check", f"-Dcheckstyle.repository={ROOT}"]],
+    lint=[[*MAVEN, "checkstyle:check", f"-Dcheckstyle.repository={ROOT}"]],
+    install=[[*MAVEN, "jar:jar", "install:install"]],
 )
 PROGRAM = Project("clients/conformance/java", build=[[*MAVEN, "compile"]], package=PACKAGE)
 OPTIONAL = re.compile(r"spring|jackson-(core|databind)-2")
