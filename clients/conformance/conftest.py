@@ -1,5 +1,5 @@
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing
 from functools import cache
 from pathlib import Path
@@ -11,10 +11,11 @@ import pytest
 import variants_node
 import variants_python
 from projects import Variant, plain_url
+from selection import IS_FULL
 from servers import Database, variable
 from service import Service, running
 from variants import VARIANTS
-from workers import Program, Site
+from workers import Program, Site, create_tables
 
 # Add a language's worker programs here.
 PROGRAMS = [*variants_python.WORKERS, *variants_node.WORKERS]
@@ -38,20 +39,33 @@ TABLES = [
 POSTGRES_TABLES = ["CREATE TABLE seat (id INT UNIQUE DEFERRABLE INITIALLY DEFERRED)"]
 
 
+def describe(program: Variant | Program, kind: str) -> dict[str, str]:
+    return {"language": program.language, "library": program.library, "database": kind}
+
+
+def matches(case: Mapping[str, str], conditions: Mapping[str, str]) -> bool:
+    return all(case[name] in allowed.split() for name, allowed in conditions.items())
+
+
+def runs_in_ci(case: Mapping[str, str], markers: Iterable[pytest.Mark], usual: Mapping[str, str]) -> bool:
+    """Each `in_ci` marker names some cases, and takes the conditions that it omits from `usual`."""
+    return any(matches(case, {**usual, **each}) for each in [marker.kwargs for marker in markers] or [{}])
+
+
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Deselects the variants of `service` that a marker such as `only(database="mysql")` excludes."""
+    """Applies the markers `only` and `in_ci` to the variants of `service`."""
+    excluded = set()
+    for item in items:
+        if isinstance(item, pytest.Function) and "service" in item.fixturenames:
+            case = describe(*cast(tuple[Variant, str], item.callspec.params["service"]))
+            if not all(matches(case, marker.kwargs) for marker in item.iter_markers("only")):
+                excluded.add(item)
+            if not runs_in_ci(case, item.iter_markers("in_ci"), {}):
+                item.add_marker(pytest.mark.full)
 
-    def applies(item: pytest.Item) -> bool:
-        for marker in item.iter_markers("only"):
-            assert isinstance(item, pytest.Function)
-            variant, kind = cast(tuple[Variant, str], item.callspec.params["service"])
-            actual = {"language": variant.language, "library": variant.library, "database": kind}
-            if any(actual[name] not in allowed.split() for name, allowed in marker.kwargs.items()):
-                return False
-        return True
-
-    config.hook.pytest_deselected(items=[item for item in items if not applies(item)])
-    items[:] = filter(applies, items)
+    config.hook.pytest_deselected(items=list(excluded))
+    items[:] = [item for item in items if item not in excluded]
 
 
 @pytest.fixture(scope="session")
@@ -79,6 +93,7 @@ def databases(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[st
         pytest.param((variant, kind), marks=[pytest.mark.full] if variant.full else [])
         for variant in VARIANTS
         for kind in variant.databases
+        if IS_FULL or not variant.full  # collecting them only to deselect them takes seconds
     ],
     ids=lambda each: f"{each[0].language}-{each[0].library}-{each[1]}",
 )
@@ -101,30 +116,41 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Runs a test with a site on each worker program and database. pytest.ini explains the markers."""
     if "empty_site" not in metafunc.fixturenames:
         return
-    marker = metafunc.definition.get_closest_marker
-    only, plain_on = marker("only_worker"), marker("plain_on")
-    plain_kinds = plain_on.args[0].split() if plain_on else ["postgres"]
+    markers = metafunc.definition.iter_markers
 
     cases = []
     for program in PROGRAMS:
-        is_pooled = marker("pooled") and "postgres" in program.databases
+        is_pooled = any(markers("pooled")) and "postgres" in program.databases
         for kind in (*program.databases, *(["pgbouncer"] if is_pooled else [])):
-            actual = {"language": program.language, "library": program.library, "database": kind}
-            if only and any(actual[name] not in allowed.split() for name, allowed in only.kwargs.items()):
-                continue
-            is_plain = (any if marker("everywhere") else all)([program.is_main, kind in plain_kinds])
-            marks = [] if is_plain else [pytest.mark.full]
-            cases.append(pytest.param((program, kind), marks=marks, id="-".join(actual.values())))
+            case = describe(program, kind)
+            usual = {"library": program.library if kind in program.main_on else "", "database": "postgres"}
+            if all(matches(case, marker.kwargs) for marker in markers("only_worker")):
+                marks = [] if runs_in_ci(case, markers("in_ci"), usual) else [pytest.mark.full]
+                cases.append(pytest.param((program, kind), marks=marks, id="-".join(case.values())))
     metafunc.parametrize("empty_site", cases, indirect=True)
+
+
+@pytest.fixture(scope="session")
+def template(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Database]:
+    """A PostgreSQL database with consign's tables. A copy costs a fifth of `consign migrate`."""
+    database = Database("postgres", f"template_{uuid4().hex[:12]}")
+    try:
+        create_tables(database, "consign", tmp_path_factory.mktemp("template"))
+        database.disconnect_all()
+        yield database
+    finally:
+        database.drop()
 
 
 @pytest.fixture
 def empty_site(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Site]:
-    """A database without consign's tables."""
+    """A database without consign's tables, unless the test uses `site`."""
     program: Program
     program, kind = request.param
     program.project.prepare()
-    database = Database("postgres" if kind == "pgbouncer" else kind, f"worker_{uuid4().hex[:12]}")
+    is_copy = kind != "mysql" and "site" in request.fixturenames
+    template = request.getfixturevalue("template") if is_copy else None
+    database = Database("postgres" if kind == "pgbouncer" else kind, f"worker_{uuid4().hex[:12]}", template)
     try:
         with closing(Site(program, database, tmp_path)) as site:
             if kind == "pgbouncer":
@@ -136,5 +162,6 @@ def empty_site(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Site]
 
 @pytest.fixture
 def site(empty_site: Site) -> Site:
-    empty_site.create_tables()
+    if empty_site.database.is_mysql:  # MySQL has no templates
+        empty_site.create_tables()
     return empty_site

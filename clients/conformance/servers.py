@@ -18,6 +18,7 @@ from pika.exceptions import ChannelClosedByBroker
 from sqlalchemy import URL, Connection, NullPool, create_engine, make_url, text
 
 DEADLINE_SECONDS = 120
+PAUSE_SECONDS = 0.05
 DRIVERS = {"mysql": "mysql+pymysql", "postgres": "postgresql+psycopg"}
 
 
@@ -37,14 +38,22 @@ def reserved_port() -> Iterator[int]:
 
 
 class Database:
-    def __init__(self, kind: str, name: str) -> None:
+    def __init__(self, kind: str, name: str, template: "Database | None" = None) -> None:
         self.is_mysql = kind == "mysql"
         server = make_url(variable(f"{kind.upper()}_URL")).set(drivername=DRIVERS[kind])
         self.url = server.set(database=name)
         self._server = create_engine(server, isolation_level="AUTOCOMMIT", poolclass=NullPool)
         self._engine = create_engine(self.url)
+        source = f"TEMPLATE {template.url.database}" if template else ""
         with self._server.connect() as connection:
-            connection.execute(text(f"CREATE DATABASE {name}"))
+            connection.execute(text(f"CREATE DATABASE {name} {source}"))
+
+    def disconnect_all(self) -> None:
+        """Waits until no session is left, because PostgreSQL copies only a database without any."""
+        self._engine.dispose()
+        sessions = text(f"SELECT count(*) FROM pg_stat_activity WHERE datname = '{self.url.database}'")
+        with self._server.connect() as connection:
+            Processes().until("the end of all sessions", lambda: connection.scalar(sessions), 0)
 
     def drop(self) -> None:
         self._engine.dispose()
@@ -165,7 +174,9 @@ class Broker:
 class Processes:
     """The processes of one test. Their output is captured by pytest, which shows it after a failure."""
 
-    def __init__(self) -> None:
+    def __init__(self, pause_seconds_max: float = PAUSE_SECONDS) -> None:
+        """`until` pauses for a tenth of the time that it has waited, up to this limit."""
+        self._pause_seconds_max = pause_seconds_max
         self._started: list[subprocess.Popen[bytes]] = []
         self._services: list[subprocess.Popen[bytes]] = []
 
@@ -205,12 +216,13 @@ class Processes:
             process.wait()
 
     def until(self, what: str, read: Callable[[], object], expected: object = True) -> None:
-        deadline = time.monotonic() + DEADLINE_SECONDS
+        started = time.monotonic()
         while (value := read()) != expected:
             for process in self._services:
                 assert process.poll() is None, f"{process.args!r} exited while the test waited for {what}"
-            assert time.monotonic() < deadline, f"waited for {what}: expected {expected!r}, got {value!r}"
-            time.sleep(0.05)
+            waited = time.monotonic() - started
+            assert waited < DEADLINE_SECONDS, f"waited for {what}: expected {expected!r}, got {value!r}"
+            time.sleep(min(max(waited / 10, PAUSE_SECONDS), self._pause_seconds_max))
 
 
 class Link:

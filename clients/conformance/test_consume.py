@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from cases import on_postgres
 from service import NOTHING, ONCE, TYPE, Order, Service, encode
 
 pytestmark = pytest.mark.servers
@@ -41,6 +42,7 @@ def test_unique_violation_in_the_handlers_table_is_no_duplicate(service: Service
     assert service.stored(order) == NOTHING
 
 
+@on_postgres
 def test_handler_can_reject_a_message(service: Service) -> None:
     order = Order(then="reject")
 
@@ -82,6 +84,7 @@ def test_overlong_key_is_rejected_and_not_truncated(service: Service) -> None:
     assert service.handle(longest) == "ack applied"
 
 
+@on_postgres
 def test_oversized_payload_is_rejected(service: Service) -> None:
     order = Order()
 
@@ -105,6 +108,7 @@ def test_keys_and_fingerprints_are_those_of_consign(service: Service) -> None:
         assert (result, markers) == expected, vector["name"]
 
 
+@on_postgres
 def test_handler_gets_the_id_the_type_and_the_headers(service: Service) -> None:
     for adapter in (None, *service.variant.adapters):
         order = Order()
@@ -120,6 +124,7 @@ def test_handler_gets_the_id_the_type_and_the_headers(service: Service) -> None:
         assert service.notes(order) == [f"{headers['webhook-id']}, {TYPE}, acme"], adapter
 
 
+@on_postgres
 def test_invalid_settings_are_refused(service: Service) -> None:
     valid = {"name": "n" * 57, "schema": "s" * 63, "secret": f"whsec_{'A' * 32}\n"}
     invalid = {
@@ -135,6 +140,7 @@ def test_invalid_settings_are_refused(service: Service) -> None:
     assert service.ask("create", **valid) == {}
 
 
+@on_postgres
 def test_invalid_handlers_are_refused(service: Service) -> None:
     valid: dict[str, object] = {"type": "Refused", "key": "{id}", "fingerprint": None, "bind": {}}
     changes = [{"key": key} for key in VECTORS["invalid_keys"]]

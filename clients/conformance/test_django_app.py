@@ -159,7 +159,7 @@ def test_first_migrate_refuses_an_existing_outbox(project: Project, setting: dic
     project.manage("migrate")  # as in a project that has adopted the outbox without a setting
 
 
-@pytest.mark.parametrize("schema", ["public", "consign"])
+@pytest.mark.parametrize("schema", ["public", pytest.param("consign", marks=pytest.mark.full)])
 def test_existing_tables_are_adopted_where_they_are(project: Project, schema: str) -> None:
     project.migrate_with_binary(schema)
     project.database.execute(

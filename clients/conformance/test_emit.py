@@ -9,6 +9,7 @@ from uuid import RFC_4122, UUID, uuid4
 
 import pytest
 
+from cases import on_postgres
 from service import TYPE, Order, Service
 
 pytestmark = pytest.mark.servers
@@ -52,6 +53,7 @@ def test_event_commits_with_the_change(service: Service) -> None:
     assert service.stored(order)[0] == 1
 
 
+@on_postgres
 def test_default_id_is_a_version_7_uuid_with_the_current_time(service: Service) -> None:
     before = time.time_ns() // 1_000_000
     texts = [emit(service, Order())["id"] for _ in range(2)]
@@ -118,6 +120,7 @@ def test_serialized_json_is_not_encoded_again(service: Service) -> None:
     assert [event["payload"] for event in events(service, order["id"])] == [json.loads(text)]
 
 
+@on_postgres
 def test_invalid_json_and_invalid_delays_are_refused(service: Service) -> None:
     order = Order()
 
@@ -128,6 +131,7 @@ def test_invalid_json_and_invalid_delays_are_refused(service: Service) -> None:
     assert events(service, order["id"]) == []
 
 
+@on_postgres
 def test_explicit_trace_context_is_kept(service: Service) -> None:
     order, headers = Order(), {"Traceparent": TRACEPARENT.replace("0af7", "1111")}
 
@@ -136,6 +140,7 @@ def test_explicit_trace_context_is_kept(service: Service) -> None:
     assert [event["headers"] for event in events(service, order["id"])] == [headers]
 
 
+@on_postgres
 def test_event_beyond_a_limit_is_refused_before_the_database_sees_it(service: Service) -> None:
     excesses: list[tuple[dict[str, Any], str]] = [
         ({"id": "i" * 65}, "65 characters"),
@@ -185,6 +190,7 @@ def test_many_events_keep_their_order_across_statements(service: Service) -> Non
     assert (emit_many(service, Order(), []), service.stored(order)[0]) == ({"id": []}, 1)
 
 
+@on_postgres
 def test_default_ids_rise_within_a_call_and_from_call_to_call(service: Service) -> None:
     # Without the column `sequence`, the ids order the events of one statement.
     ids = [*emit_many(service, Order(), [{}] * 300)["id"], emit(service, Order())["id"]]
@@ -195,6 +201,7 @@ def test_default_ids_rise_within_a_call_and_from_call_to_call(service: Service) 
     assert len({UUID(text).int >> 80 for text in ids}) < len(ids), "some ids share a millisecond"
 
 
+@on_postgres
 def test_error_names_the_position_of_an_invalid_event(service: Service) -> None:
     order = Order()
 

@@ -4,14 +4,16 @@ import time
 
 import pytest
 
+from cases import on_both, on_postgres
 from service import NOTHING, ONCE, Order, Service, encode
 
-pytestmark = pytest.mark.servers
+pytestmark = [pytest.mark.servers, on_postgres]
 
 RETRY, REJECT = "retry failed", "reject rejected"
 MISSING_TABLE = "DELETE FROM not_migrated_yet"
 
 
+@on_both
 def test_poison_message_is_rejected_after_eight_failures(service: Service) -> None:
     service.create_impatient()
     poison = Order(then="fail")
@@ -50,6 +52,7 @@ def test_retry_before_the_delay_has_passed_does_not_count(service: Service) -> N
         assert 0 < result["retry_after_ms"] <= 600_000
 
 
+@on_both
 def test_database_error_counts_like_any_other_and_its_values_stay_out_of_the_reason(service: Service) -> None:
     statements = [
         MISSING_TABLE,
@@ -72,6 +75,7 @@ def test_database_error_counts_like_any_other_and_its_values_stay_out_of_the_rea
         assert service.handle(Order()) == "ack applied"
 
 
+@on_both
 def test_child_that_overtakes_its_parent_is_applied_later(service: Service) -> None:
     for parent, adapter in enumerate(service.variant.adapters, start=2):
         child = Order(f"INSERT INTO card VALUES ({parent})")
@@ -84,6 +88,7 @@ def test_child_that_overtakes_its_parent_is_applied_later(service: Service) -> N
         assert (status, service.stored(child)) == (204, ONCE)
 
 
+@on_both
 def test_messages_that_fail_in_the_same_way_wait_until_one_is_applied(service: Service) -> None:
     service.create_impatient(attempts_max=2)
     # The errors have the same code, but different texts.
@@ -113,6 +118,7 @@ def test_applied_message_of_another_type_does_not_end_the_wait(service: Service)
     assert service.attempt(first) == RETRY
 
 
+@on_both
 def test_messages_that_fail_in_different_ways_are_each_rejected(service: Service) -> None:
     service.create_impatient(attempts_max=2)
     service.register("Other", key="other:{id}")
@@ -166,6 +172,7 @@ def test_type_without_a_handler_can_be_skipped(service: Service) -> None:
     assert service.stored(order) == NOTHING
 
 
+@on_both
 def test_read_only_database_is_retried_without_limit(service: Service) -> None:
     service.create_impatient(attempts_max=1)
     order = Order()

@@ -5,9 +5,10 @@ from typing import Any
 
 import pytest
 
+from cases import on_postgres
 from service import NOTHING, ONCE, TYPE, Order, Service, encode
 
-pytestmark = pytest.mark.servers
+pytestmark = [pytest.mark.servers, on_postgres]
 
 
 def handle(service: Service, order: Order, hook: str, event_type: str = TYPE) -> Any:

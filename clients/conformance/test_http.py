@@ -8,12 +8,14 @@ from urllib.parse import unquote
 
 import pytest
 
+from cases import on_both, on_postgres
 from service import ENCODED_TYPE, TYPE, Order, Service, encode, new_secret
 from signatures import sign_push
 
-pytestmark = pytest.mark.servers
+pytestmark = [pytest.mark.servers, on_postgres]
 
 
+@on_both
 def test_each_result_has_its_status(service: Service) -> None:
     for adapter in service.variant.adapters:
         order = Order()
@@ -68,6 +70,7 @@ def test_answer_names_a_skipped_type(service: Service) -> None:
     assert (status, headers["Consign-Result"], headers["Consign-Key"]) == (204, "skipped", None)
 
 
+@on_both
 def test_answer_names_a_locked_marker(service: Service) -> None:
     order = Order()
     table = f"{service.prefix}consumed_operation (consumer_name, business_key)"
@@ -78,6 +81,7 @@ def test_answer_names_a_locked_marker(service: Service) -> None:
     assert (status, headers["Consign-Result"]) == (500, "busy")
 
 
+@on_both
 def test_answer_names_a_failing_database(service: Service) -> None:
     if service.variant.library == "flask":
         pytest.skip("the program's before_request hook fails first")
@@ -110,6 +114,7 @@ def test_handler_gets_only_the_events_own_headers(service: Service) -> None:
             assert service.notes(order) == ["café"], adapter
 
 
+@on_both
 @pytest.mark.parametrize("fingerprint", [None, []])
 def test_key_that_another_outbox_has_applied_is_a_conflict(
     service: Service, fingerprint: list[str] | None
@@ -130,6 +135,7 @@ def test_key_that_another_outbox_has_applied_is_a_conflict(
     assert [service.stored(each)[0] for each in (order, earlier)] == [1, 1]
 
 
+@on_both
 def test_event_id_that_another_outbox_has_used_is_a_conflict(service: Service) -> None:
     service.ask("create", name=service.name, schema=service.schema, secret=service.secret)
     service.register(TYPE, key="{event_id}")

@@ -2,9 +2,10 @@
 
 import pytest
 
+from cases import on_postgres
 from service import Order, Service
 
-pytestmark = pytest.mark.servers
+pytestmark = [pytest.mark.servers, on_postgres]
 
 
 def assert_two_types_are_applied(service: Service, **options: object) -> None:

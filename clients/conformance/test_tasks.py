@@ -11,6 +11,7 @@ from uuid import UUID, uuid4
 import pytest
 from sqlalchemy import Connection, NullPool, create_engine, text
 
+from cases import on_both, rule_of_consign
 from selection import IS_FULL
 from workers import PATIENT, Site, Worker, read_lines
 
@@ -98,7 +99,7 @@ def outlast_the_idle_limit(site: Site) -> None:
     connection.invalidate()
 
 
-@pytest.mark.plain_on("pgbouncer")
+@pytest.mark.in_ci(library="sqlalchemy plain", database="pgbouncer")
 @pytest.mark.only_worker(database="postgres pgbouncer")
 def test_slow_tasks_hold_no_transaction_and_no_connection(site: Site) -> None:
     """Four open transactions would hide the state, block the ALTER, and take all PgBouncer connections."""
@@ -126,7 +127,7 @@ def test_slow_tasks_hold_no_transaction_and_no_connection(site: Site) -> None:
     assert ([job.calls() for job in jobs], count_run_rows(site)) == ([[1]] * 4, 0)
 
 
-@pytest.mark.plain_on("pgbouncer")
+@pytest.mark.in_ci(database="pgbouncer")
 @pytest.mark.only_worker(database="postgres pgbouncer")
 def test_task_outlasts_the_idle_transaction_timeout(site: Site) -> None:
     limit_idle_transactions(site)
@@ -146,7 +147,7 @@ def test_task_outlasts_the_idle_transaction_timeout(site: Site) -> None:
     assert any(count_calls_of_a_slow_task() == 1 for _ in range(3))
 
 
-@pytest.mark.plain_on("pgbouncer")
+@pytest.mark.in_ci(database="pgbouncer")
 @pytest.mark.only_worker(database="postgres pgbouncer")
 def test_handler_whose_idle_transaction_was_ended_is_advised_to_become_a_task(site: Site) -> None:
     limit_idle_transactions(site)
@@ -161,7 +162,7 @@ def test_handler_whose_idle_transaction_was_ended_is_advised_to_become_a_task(si
     assert worker.log(job.id, "idle", "task")
 
 
-@pytest.mark.plain_on("postgres mysql pgbouncer")
+@on_both
 def test_six_attempts_are_six_calls_and_one_recorded_failure(site: Site) -> None:
     """The limit also covers a task whose call succeeds, and whose last statement then fails."""
     failing = [Job(site, fail=ALWAYS), Job(site, "Limited", fail=ALWAYS)]
@@ -311,7 +312,7 @@ def test_events_with_one_key_never_overlap(site: Site) -> None:
     assert (first.calls(), second.calls(), site.effects()) == ([1], [], [first.id])
 
 
-@pytest.mark.plain_on("postgres mysql")
+@on_both
 def test_lease_outlasts_the_timeout_and_its_loss_stops_the_task(site: Site) -> None:
     """One test covers both rules, because each has to wait five seconds for a renewal."""
     timed_out, lost = site.folder / "timed-out", site.folder / "lost"
@@ -339,7 +340,7 @@ def test_lease_outlasts_the_timeout_and_its_loss_stops_the_task(site: Site) -> N
     assert len(site.markers()) == 1
 
 
-@pytest.mark.everywhere
+@pytest.mark.in_ci(library="asyncio plain")
 @pytest.mark.only_worker(library="asyncio plain", database="postgres")
 def test_task_that_blocks_the_event_loop_is_not_stopped(site: Site) -> None:
     """The renewal is late, but it has not failed."""
@@ -351,7 +352,7 @@ def test_task_that_blocks_the_event_loop_is_not_stopped(site: Site) -> None:
     assert job.calls() == [1]
 
 
-@pytest.mark.everywhere
+@pytest.mark.in_ci(library="sqlalchemy plain")
 @pytest.mark.only_worker(database="postgres")
 def test_call_is_not_repeated_because_the_pool_has_lost_its_connections(site: Site) -> None:
     jobs = [Job(site, before=["SELECT 1"], **site.held), Job(site, sql=None, **site.held)]
@@ -380,6 +381,7 @@ def test_task_without_a_last_transaction_is_done_once(site: Site) -> None:
     assert (job.calls(), len(site.markers()), count_run_rows(site)) == ([1], 1, 0)
 
 
+@rule_of_consign
 @pytest.mark.only_worker(database="postgres pgbouncer")
 def test_slow_call_is_made_once_while_others_fail_and_succeed(site: Site) -> None:
     """One customer's webhook is slow, and thirty fail. A handler may be slow if nothing limits idleness."""

@@ -20,16 +20,15 @@ from uuid import uuid4
 import pytest
 
 import variants_python
+from cases import on_both, rule_of_consign
 from projects import plain_url
-from servers import DEADLINE_SECONDS, Database, reserved_port
+from servers import DEADLINE_SECONDS, Database, Processes, reserved_port
 from service import running
 from signatures import sign_push
 from workers import PATIENT, Site, Worker, command_line, is_running
 
 pytestmark = pytest.mark.servers
 
-# Plain CI also runs such a test on MySQL, and with the programs for further libraries on PostgreSQL.
-everywhere = pytest.mark.everywhere
 BROKER_RELAY = """
 store = {{ url = "${{DATABASE_URL}}"{schema} }}
 relay.mode = "competing"
@@ -54,8 +53,10 @@ def derived_config(site: Site) -> Path:
     return config
 
 
-@everywhere
+@on_both
+@pytest.mark.in_ci(library="sqlalchemy asyncio django flask prisma")
 def test_each_event_is_applied_once(site: Site) -> None:
+    """Each library has its own code to start a worker."""
     jobs = [site.emit(event_type) for event_type in ("Job", "Other") * 10]
     # The worker must use neither this config nor this proxy.
     with reserved_port() as port:
@@ -75,6 +76,7 @@ def test_each_event_is_applied_once(site: Site) -> None:
     assert not list(site.temporary.glob("*/consign.toml"))
 
 
+@rule_of_consign
 def test_concurrency_is_reached_and_not_exceeded(site: Site) -> None:
     jobs = [site.emit(**site.held) for _ in range(9)]
 
@@ -88,6 +90,7 @@ def test_concurrency_is_reached_and_not_exceeded(site: Site) -> None:
     assert sorted(site.effects()) == sorted(jobs)
 
 
+@rule_of_consign
 def test_event_waits_for_the_earlier_one_of_its_aggregate_in_order(site: Site) -> None:
     ordered = [site.emit(aggregate="a", **site.held), *(site.emit(aggregate="a") for _ in range(5))]
     other = site.emit(aggregate="b")
@@ -102,6 +105,7 @@ def test_event_waits_for_the_earlier_one_of_its_aggregate_in_order(site: Site) -
     assert site.effects() == [other, *ordered]
 
 
+@rule_of_consign
 def test_worker_needs_the_index_for_its_order_unless_it_gives_the_order_up(site: Site) -> None:
     index = "outbox_event_aggregate_id_status_sequence_aggregate_type_idx"
     site.database.execute(
@@ -157,6 +161,7 @@ def test_type_with_a_stuck_handler_cannot_exceed_the_concurrency(site: Site) -> 
     assert push("Job") == 204
 
 
+@rule_of_consign
 def test_timeout_sets_the_lease_and_the_drain(empty_site: Site) -> None:
     usual = tomllib.loads(empty_site.run("config").stdout.read_text())
     longer = tomllib.loads(empty_site.run("config", timeout_seconds=300, retention_days=9).stdout.read_text())
@@ -168,6 +173,7 @@ def test_timeout_sets_the_lease_and_the_drain(empty_site: Site) -> None:
     assert "retention" not in repr(usual) and "dashboard" not in usual
 
 
+@rule_of_consign
 def test_workers_share_the_work_and_a_killed_one_loses_nothing(site: Site) -> None:
     first, second = (site.start(concurrency=2, timeout_seconds=PATIENT) for _ in range(2))
     both = {first.process.pid: 2, second.process.pid: 2}
@@ -197,6 +203,7 @@ def test_workers_share_the_work_and_a_killed_one_loses_nothing(site: Site) -> No
     assert sorted(site.effects()) == sorted(jobs)
 
 
+@rule_of_consign
 def test_first_worker_leaves_a_part_of_the_backlog_to_the_second(site: Site) -> None:
     for _ in range(100):
         site.emit(**site.held)
@@ -222,6 +229,7 @@ def test_outbox_of_another_inbox_is_refused_until_it_is_taken_over(site: Site) -
     assert site.effects() == [job]
 
 
+@rule_of_consign
 @pytest.mark.only_worker(database="postgres")
 def test_schema_gives_a_second_inbox_its_own_outbox(empty_site: Site) -> None:
     site = empty_site
@@ -236,7 +244,7 @@ def test_schema_gives_a_second_inbox_its_own_outbox(empty_site: Site) -> None:
     assert site.database.rows("SELECT event_id, status FROM public.outbox_event") == [(other, "NEW")]
 
 
-@everywhere
+@on_both
 def test_pool_on_another_database_than_consign_is_refused(site: Site, tmp_path: Path) -> None:
     job = site.emit()
     url = plain_url(site.database.url)
@@ -259,6 +267,7 @@ def test_pool_on_another_database_than_consign_is_refused(site: Site, tmp_path: 
     assert site.effects() == [job]
 
 
+@rule_of_consign
 @pytest.mark.only_worker(database="postgres")
 def test_url_that_consign_cannot_use_names_the_workers_option(site: Site) -> None:
     url = plain_url(site.database.url.update_query_dict({"options": "--no_such_setting=1"}))
@@ -269,6 +278,7 @@ def test_url_that_consign_cannot_use_names_the_workers_option(site: Site) -> Non
     assert "no_such_setting" in worker.output and "database_url (Node: databaseUrl)" in worker.output
 
 
+@rule_of_consign
 def test_outbox_of_a_brokers_relay_is_refused(site: Site) -> None:
     config = BROKER_RELAY.format(schema=site.schema and f', schema = "{site.schema}"')
     site.consign(config, "topology", "apply")
@@ -380,6 +390,7 @@ def test_missing_tables_are_one_clear_error(empty_site: Site) -> None:
     assert "migrate" in worker.output and "Traceback" not in worker.output
 
 
+@rule_of_consign
 def test_workers_that_start_together_create_the_tables(empty_site: Site) -> None:
     arguments = ("--until-idle", "--timeout", f"{DEADLINE_SECONDS}s")
 
@@ -518,7 +529,7 @@ def test_move_to_the_printed_config_and_back_repeats_nothing(site: Site) -> None
     assert (site.effects(), set(site.events().values()), site.markers()) == (jobs, {"SENT"}, markers)
 
 
-@everywhere
+@pytest.mark.in_ci(library="psycopg asyncio")
 @pytest.mark.only_worker(language="python", database="postgres")
 def test_sys_exit_in_a_handler_is_logged_and_ends_no_other_handler(site: Site) -> None:
     worker, job = start_with_running_handler(site)
@@ -566,7 +577,8 @@ def test_largest_headers_of_emit_reach_a_handler_and_larger_ones_fail(site: Site
     assert "the limit of a push" in site.events("last_error")[larger]
 
 
-@pytest.mark.plain_on("postgres mysql")
+@pytest.mark.in_ci(language="python")
+@pytest.mark.in_ci(language="node", database="postgres mysql")
 def test_workers_with_different_types_keep_the_order_of_an_aggregate(site: Site) -> None:
     jobs = [site.emit(event_type, "a", **site.recorded) for event_type in ("Job", "Other") * 10]
 
@@ -583,6 +595,7 @@ def test_workers_with_different_types_keep_the_order_of_an_aggregate(site: Site)
     assert max(min(changes[0::2]), min(changes[1::2])) < 0.5, changes
 
 
+@rule_of_consign
 def test_status_names_a_type_that_no_worker_takes(site: Site) -> None:
     taken, untaken = site.emit("Job"), site.emit("Other")
     hour_ago = "created_at - INTERVAL '1' HOUR"
@@ -599,7 +612,8 @@ def test_status_names_a_type_that_no_worker_takes(site: Site) -> None:
 
 
 def test_chosen_type_without_a_handler_is_refused(empty_site: Site) -> None:
-    assert "Jbo" in empty_site.run("--only", "Jbo", code=2).output
+    for flag in ("--only", "--except"):
+        assert "Jbo" in empty_site.run(flag, "Jbo", code=2).output
 
 
 @pytest.mark.pooled
@@ -627,6 +641,7 @@ def test_health_probe_fails_while_every_slot_is_past_its_timeout(site: Site) -> 
         site.until("the working probe", probe, 200)
 
 
+@rule_of_consign
 @pytest.mark.only_worker(database="postgres")
 @pytest.mark.parametrize(
     ("options", "limit"), [({}, 4), pytest.param({"own_connections": 3}, 3, marks=pytest.mark.full)]
@@ -648,8 +663,9 @@ def test_consign_keeps_to_its_own_connections_in_a_burst(
         for number in range(150):
             site.emit(("Job", "Other")[number % 2], f"aggregate-{number % 50}")
         site.start(database_url=url, timeout_seconds=PATIENT, **options)
-        site.until("the first effect", lambda: bool(site.effects()))
-        site.until("all events to be sent", sample_and_read_statuses, {"SENT"})
+        until = Processes().until  # polls more often than a site
+        until("the first effect", lambda: bool(site.effects()))
+        until("all events to be sent", sample_and_read_statuses, {"SENT"})
         sample_and_read_statuses()
     finally:
         site.database.execute(f"DROP USER {user}")
@@ -667,7 +683,7 @@ def test_first_error_ends_a_worker_that_raises_errors(site: Site) -> None:
     assert "card 4242 was declined" in worker.stderr.read_text()
 
 
-@pytest.mark.plain_on("postgres mysql")
+@on_both
 def test_only_an_event_that_still_waits_for_its_time_can_be_cancelled(site: Site) -> None:
     scheduled, next_one = site.emit(aggregate="a"), site.emit(aggregate="a")
     site.database.execute(

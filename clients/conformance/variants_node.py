@@ -94,6 +94,13 @@ def prisma_url(url: URL) -> str:
 
 # `plain` is pg or mysql2. test_node.py runs a worker and tasks on each of the other libraries.
 WORKERS = [
-    Program("node", "plain", PROGRAM, ["node", "dist/worker.js"], encoded_url, is_main=True),
+    Program(
+        "node",
+        "plain",
+        PROGRAM,
+        ["node", "dist/worker.js"],
+        encoded_url,
+        main_on=("postgres", "pgbouncer", "mysql"),
+    ),
     Program("node", "prisma", PROGRAM, ["node", "dist/worker.js"], prisma_url, {"LIBRARY": "prisma"}),
 ]

@@ -64,6 +64,8 @@ VARIANTS = [
     variant("psycopg", "wsgi"),
 ]
 
+# The libraries share the worker's code, and importing SQLAlchemy would take most of a test's CPU time.
+MAIN_ON = {"psycopg": ("postgres", "pgbouncer"), "sqlalchemy": ("mysql",)}
 
 WORKERS = [
     Program(
@@ -74,7 +76,7 @@ WORKERS = [
         sqlalchemy_url,
         {"LIBRARY": library},
         ("postgres",) if library == "psycopg" else ("postgres", "mysql"),
-        is_main=library == "sqlalchemy",
+        main_on=MAIN_ON.get(library, ()),
     )
     for library in ("sqlalchemy", "asyncio", "django", "flask", "psycopg")
 ]

@@ -35,8 +35,8 @@ class Program:
     url: Callable[[URL], str]
     variables: Mapping[str, str] = field(default_factory=dict)
     databases: tuple[str, ...] = ("postgres", "mysql")
-    # Plain CI runs every test with a main program on PostgreSQL. Other cases need the marker `everywhere`.
-    is_main: bool = False
+    # On these databases, CI runs the tests with this program, unless the marker `in_ci` names libraries.
+    main_on: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -75,7 +75,8 @@ class Site:
         self.url = database.url
         self.schema = "" if database.is_mysql else "consign"
         self.prefix = self.schema and f"{self.schema}."
-        self.until = Processes().until
+        # On a busy machine, frequent polls would cost more CPU time than the worker that they wait for.
+        self.until = Processes(pause_seconds_max=0.5).until
         self._workers: list[Worker] = []
         self._variables: dict[str, str] = {}
 
@@ -108,14 +109,11 @@ class Site:
         self._variables["CONSIGN__STORE__POOLED"] = "true"
 
     def create_tables(self) -> None:
-        schema = self.schema and f', schema = "{self.schema}"'
-        self.consign(CONFIG.format(url=plain_url(self.database.url), schema=schema), "migrate")
+        create_tables(self.database, self.schema, self.folder)
 
     def consign(self, config: str, *arguments: str) -> None:
         """Runs the binary without a worker."""
-        (self.folder / "consign.toml").write_text(config)
-        environment = {"DATABASE_URL": plain_url(self.database.url)}
-        subprocess.run([variable("BINARY"), *arguments], cwd=self.folder, env=environment, check=True)
+        run_consign(self.database, self.folder, config, *arguments)
 
     def start(
         self,
@@ -221,6 +219,17 @@ class Site:
                         os.kill(pid, signal.SIGKILL)
             worker.wait()
             print(f"--- {worker.process.args!r}\n{worker.output}")
+
+
+def create_tables(database: Database, schema: str, folder: Path) -> None:
+    setting = schema and f', schema = "{schema}"'
+    run_consign(database, folder, CONFIG.format(url=plain_url(database.url), schema=setting), "migrate")
+
+
+def run_consign(database: Database, folder: Path, config: str, *arguments: str) -> None:
+    (folder / "consign.toml").write_text(config)
+    environment = {"DATABASE_URL": plain_url(database.url)}
+    subprocess.run([variable("BINARY"), *arguments], cwd=folder, env=environment, check=True)
 
 
 def read_lines(path: Path) -> list[Any]:
