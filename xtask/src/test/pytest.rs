@@ -41,7 +41,14 @@ pub struct Part {
 pub fn parts(step: Step) -> &'static [Part] {
     if step == Step::Clients {
         &[
-            Part { name: "pytest", arguments: &["-k", "not test_worker.py and not test_tasks.py"] },
+            Part {
+                name: "pytest",
+                arguments: &[
+                    "-k",
+                    "not (test_worker.py or test_tasks.py or test_django_app.py or test_python.py)",
+                ],
+            },
+            Part { name: "python pytest", arguments: &["-k", "test_django_app.py or test_python.py"] },
             Part { name: "tasks pytest", arguments: &["-k", "test_tasks.py"] },
             Part { name: "workers pytest", arguments: &["-k", "test_worker.py"] },
         ]
