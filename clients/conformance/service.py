@@ -142,6 +142,23 @@ class Service:
         self.link.cut()
         self.link.restore()
 
+    @contextmanager
+    def outage(self) -> Iterator[None]:
+        """Refuses the program's connections. Java's pool would otherwise keep trying for 30 seconds."""
+
+        def set_impatient(is_impatient: bool) -> None:
+            if self.variant.language == "java":
+                assert self.ask("pool", impatient=is_impatient) == {}
+
+        set_impatient(True)
+        self.link.cut()
+        try:
+            yield
+        finally:
+            self.link.restore()
+            set_impatient(False)
+            self.until_healthy()
+
     def until_healthy(self) -> None:
         """Waits until the pool has only working connections, which it may hand out in turn."""
         self.until("a working pool", lambda: all(self.handle(Order()) == "ack applied" for _ in range(4)))

@@ -86,12 +86,8 @@ def test_answer_names_a_failing_database(service: Service) -> None:
     if service.variant.library == "flask":
         pytest.skip("the program's before_request hook fails first")
 
-    service.link.cut()
-    try:
+    with service.outage():
         status, _, headers = service.request(service.variant.adapters[0], Order())
-    finally:
-        service.link.restore()
-        service.until_healthy()
 
     assert (status, headers["Consign-Result"]) == (500, "unavailable")
 

@@ -2,7 +2,6 @@ package conformance;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import com.zaxxer.hikari.HikariDataSource;
 import consign.outbox.ConflictException;
 import consign.outbox.EmitOptions;
 import consign.outbox.Event;
@@ -50,21 +49,21 @@ public final class Program {
 
     record Order(List<String> sql, String ignore, String emit, String record, String then) {}
 
-    private final DataSource dataSource;
+    private final Pool dataSource;
     private final Library library;
     private final Log log = new Log();
     private Inbox inbox;
     /** The last handler's connection, which the command "late" uses after the attempt. */
     private volatile Connection lastConnection;
 
-    private Program(DataSource dataSource, Library library, Inbox inbox) {
+    private Program(Pool dataSource, Library library, Inbox inbox) {
         this.dataSource = dataSource;
         this.library = library;
         this.inbox = inbox;
     }
 
     public static void main(String[] arguments) throws Exception {
-        var dataSource = new HikariDataSource();
+        var dataSource = new Pool();
         dataSource.setJdbcUrl(System.getenv("DATABASE_URL"));
         dataSource.setMaximumPoolSize(3);
         String schema = System.getenv("SCHEMA");
@@ -139,6 +138,10 @@ public final class Program {
             }
             case "warnings" -> {
                 return Map.of("warnings", log.take());
+            }
+            case "pool" -> {
+                dataSource.setImpatient(request.get("impatient").booleanValue());
+                return Map.of();
             }
             case "trees" -> {
                 return Trees.writeCrosswise();
