@@ -12,7 +12,7 @@ use crate::test::succeeds;
 use crate::workspace;
 
 /// The commit of the last release, from which the check upgrades.
-const LAST_RELEASE: &str = "f1d643ce6239c3827b2cf356852ec8c399b6e644";
+const LAST_RELEASE: &str = "2f786a44394f8afc1ebdb2596dccbe54928e83ee";
 
 /// Fails if [`check`] could not run, so that the long build of the packages is not wasted.
 pub fn require_inputs() -> Result<()> {
