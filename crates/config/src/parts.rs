@@ -1,7 +1,7 @@
 //! Opens the stores, destinations and sources that a config describes. This module contains only wiring.
 //!
 //! [`Store`] has the databases. [`Broker`] has the clients of all destinations, including HTTP providers. Commands
-//! open the two from a [`Config`], and [`running`] starts a service on them.
+//! open the two from a [`Config`], and [`service`] describes a service on them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,6 @@ use crate::{At, Config, ConsumerConfig};
 
 mod filter;
 mod providers;
-pub mod running;
 pub mod service;
 pub mod store;
 

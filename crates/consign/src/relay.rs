@@ -25,7 +25,7 @@ use consign_core::relay::broker::returns::withdraw_if_behind;
 use consign_core::relay::cooperation::reach::yield_to_wider_reach;
 use consign_core::relay::{Command, Input, Relay};
 use consign_failpoint as failpoint;
-use consign_store::{Backend, Outbox};
+use consign_store::Outbox;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use tokio::sync::{Notify, mpsc};
@@ -100,11 +100,11 @@ where
     ///
     /// `lease` is the duration of the relay's leader lease or partition leases, if it has any. Such a relay stands by
     /// if another relay reaches more brokers.
-    pub(crate) async fn run_in_service<B: Backend>(
+    pub(crate) async fn run_in_service(
         self,
         shutdown: Shutdown,
         pauses: Pauses,
-        table: Outbox<B>,
+        table: Outbox,
         lease: Option<Duration>,
     ) -> Totals {
         let (sender, changes) = mpsc::channel(1);

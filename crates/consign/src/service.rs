@@ -47,7 +47,7 @@ use broker::{BrokerNeeds, ChosenBroker};
 pub use running::{Drained, Halted, Running};
 pub use subscription::Subscription;
 use subscription::{Subscriptions, check, check_wildcards, readers};
-use tables::ServiceTables;
+use tables::{OpenedTables, ServiceTables};
 
 /// Builds a relay and its consumers: choose a broker, add consumers, then call [`start`](Self::start).
 ///
@@ -395,9 +395,10 @@ impl<DB: Supported> Consign<DB> {
         let is_unavailable =
             |error: &StartError| matches!(error, StartError::Store(error) if is_unavailable(error));
         let open = || tables.open(&pool, &options, !subscriptions.is_empty());
-        let (outbox, inbox) = retry_while_unavailable("store", shutdown.clone(), is_unavailable, open)
-            .await?
-            .expect(NO_SHUTDOWN_YET);
+        let OpenedTables { outbox, appending, inbox } =
+            retry_while_unavailable("store", shutdown.clone(), is_unavailable, open)
+                .await?
+                .expect(NO_SHUTDOWN_YET);
 
         // Open the broker. A service that only makes HTTP calls has none.
         let mut destinations = BTreeMap::new();
@@ -422,8 +423,7 @@ impl<DB: Supported> Consign<DB> {
         }
 
         // Describe the relay and the consumers, and start them.
-        let table = outbox.table().clone();
-        let pauses = Pauses::watch(table.database().clone().into());
+        let pauses = Pauses::watch(outbox.table().database().clone());
         let mut relay = RelaySpec::new(options, outbox, destinations, routes, pauses.clone());
         let names = subscriptions.iter().map(|(name, _)| name.clone()).collect();
         relay.unapplied = Some(Arc::new(UnappliedEvents::of_any_outbox(relay.home.clone(), names)));
@@ -446,7 +446,7 @@ impl<DB: Supported> Consign<DB> {
         }
 
         let service = Service::start(spec, shutdown).await?;
-        Ok(Running::new(table, wakeup, metrics, trigger, service))
+        Ok(Running::new(appending, wakeup, metrics, trigger, service))
     }
 
     /// Rejects the settings that are invalid whatever the database and the broker contain.
@@ -524,7 +524,7 @@ impl<DB: Supported> Consign<DB> {
         let mut options = self.relay_options();
         options.mode = RelayMode::select(options.settings.order, false, None);
         options.mode_origin = ModeOrigin::Stated;
-        let (_, inbox) = self.tables.open(&self.pool, &options, true).await?;
+        let inbox = self.tables.open(&self.pool, &options, true).await?.inbox;
         Ok((Inbox::new(inbox.expect("a service that consumes has an inbox")), &self.name))
     }
 

@@ -154,6 +154,12 @@ impl<D: Backend> Outbox<D> {
         Self::create(database, mapping, relay.into(), keeping, None)
     }
 
+    /// Returns this outbox with another type for its database. `backend` must be that same database.
+    #[doc(hidden)]
+    pub fn with_backend<B: Backend>(&self, backend: B) -> Outbox<B> {
+        Outbox { backend, shared: Arc::clone(&self.shared), source_rows: self.source_rows.clone() }
+    }
+
     fn create(
         database: D,
         mapping: OutboxMapping,

@@ -22,12 +22,11 @@ use consign::pause::Pauses;
 use consign::relay::RelayRuntime;
 use consign::reload::Reload;
 use consign::service::assembly::{
-    AnyConsumer, ConsumerSpec, InboxSpec, ServiceSpec, SharedFilter, TaskFailed,
+    AnyConsumer, ConsumerSpec, InboxSpec, ServiceSpec, SharedFilter, TaskFailed, start_service,
 };
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::Wakeup;
 use consign_broker::http::Provider;
-use consign_config::parts::running::start_service;
 use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::lease::PublishLimits;

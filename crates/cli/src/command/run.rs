@@ -31,7 +31,7 @@ use consign::consumer::ConsumerEnd;
 use consign::faults;
 use consign::idempotency::{self, Idempotency};
 use consign::metrics::counters;
-use consign::service::assembly::{Ended, Service};
+use consign::service::assembly::{Ended, Service, start_service};
 use consign::shutdown::{Shutdown, shutdown};
 use consign_core::finding::{Finding, Severity};
 use consign_store::Inbox;
@@ -43,7 +43,7 @@ use tokio::task::JoinSet;
 use crate::reload::{Reloads, reconfigure_dashboard, rotate_credentials};
 use crate::{signals, supervisor};
 use consign_config::parts::store::connect::has_shards;
-use consign_config::parts::{AnyFilter, Broker, Store, running};
+use consign_config::parts::{AnyFilter, Broker, Store};
 use consign_config::{Config, ConfigArguments, TransactionConfig};
 use consign_dashboard::health::Health;
 use consign_dashboard::{Dashboard, Part, sampler};
@@ -409,7 +409,7 @@ async fn serve(
         }
     };
     let starting = async {
-        let service = running::start_service(spec, shutdown.clone()).await?;
+        let service = start_service(spec, shutdown.clone()).await?;
         if let Some(Worker { inbox, .. }) = &worker {
             tracing::info!(inbox, "running");
         } else {

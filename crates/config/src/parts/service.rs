@@ -1,4 +1,4 @@
-//! Describes the relays and consumers of a config, for [`running::start_service`](super::running::start_service).
+//! Describes the relays and consumers of a config, for [`consign::service::assembly::start_service`].
 //!
 //! Each `describe_…` function converts config to the *spec* that the library's builder would create: settings
 //! together with opened clients. A *shard* is an outbox in another database than that of `[store]`.
@@ -13,8 +13,8 @@ use consign::partitions::RelayOutbox;
 use consign::pause::Pauses;
 use consign::retention::RetentionPeriods;
 use consign::service::assembly::{
-    AnyConsumer, ConsumerSpec, InboxSpec, Monitor, RelayMode, RelayOptions, RelaySpec, ServiceSpec,
-    SharedFilter,
+    ConsumerSpec, InboxSpec, Monitor, RelayMode, RelayOptions, RelaySpec, ServiceSpec, SharedFilter,
+    sql_consumer,
 };
 use consign_store::outbox::effect::push_cutoff::PushCutoff;
 use consign_store::{Inbox, Outbox};
@@ -52,7 +52,7 @@ impl Broker {
     }
 
     fn describe_consumer(&self, config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<ConsumerSpec> {
-        let handler = AnyConsumer::new(Arc::new(consumer.interpreter()));
+        let handler = sql_consumer(Arc::new(consumer.interpreter()));
         let mut spec =
             ConsumerSpec::new(self.reader(consumer)?, handler, consumer_settings(config, consumer));
         spec.dead_letters = self.dead_letters(consumer)?;

@@ -21,9 +21,7 @@ use consign_core::time::RandomSource;
 use consign_store::order::OrderSettings;
 use consign_store::outbox::exclusive::reads_in_sequence;
 use consign_store::outbox::source::{foreign_marks, waiting_rows};
-use consign_store::{
-    Backend, Database, DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox, SourceOutbox, SourceTable,
-};
+use consign_store::{DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox, SourceOutbox, SourceTable};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -36,13 +34,13 @@ const HIDDEN_ROWS_RECHECK: Duration = Duration::from_secs(10);
 
 /// An outbox together with the mode in which a relay claims its events.
 #[derive(Clone, Debug)]
-pub enum RelayOutbox<D = Database> {
+pub enum RelayOutbox {
     /// Any number of relays publish, in no particular order.
-    Competing(Outbox<D>),
+    Competing(Outbox),
     /// Events are published in order per aggregate. The string names this relay in the partition leases.
-    Ordered(OrderedOutbox<D>, String),
+    Ordered(OrderedOutbox, String),
     /// One relay at a time publishes. It keeps the order of a source table, or of an outbox with the order index.
-    Exclusive(ExclusiveOutbox<D>),
+    Exclusive(ExclusiveOutbox),
 }
 
 /// Calls a method of the leader's store: the source outbox if there is one, or else the exclusive outbox.
@@ -55,11 +53,11 @@ macro_rules! of_leader {
     };
 }
 
-impl<D: Backend> RelayOutbox<D> {
+impl RelayOutbox {
     /// Selects competing or ordered mode according to `order`. Ordered relays share `partitions` partitions.
     /// A random suffix is added to the name `relay`, so that two processes with the same name never share a
     /// lease.
-    pub fn new(outbox: Outbox<D>, order: Order, partitions: u16, relay: &str) -> Self {
+    pub fn new(outbox: Outbox, order: Order, partitions: u16, relay: &str) -> Self {
         match order {
             Order::Competing => Self::Competing(outbox),
             Order::PerAggregate { dead } => {
@@ -73,7 +71,7 @@ impl<D: Backend> RelayOutbox<D> {
     ///
     /// [`keep`](super::keep) must run alongside the relay. In exclusive mode, a failed event holds back no other,
     /// so this falls back to [`new`](Self::new) if `settings` select ordered mode.
-    pub fn exclusive(outbox: Outbox<D>, settings: &RelaySettings, lease: Duration, relay: &str) -> Self {
+    pub fn exclusive(outbox: Outbox, settings: &RelaySettings, lease: Duration, relay: &str) -> Self {
         if settings.order != Order::Competing {
             return Self::new(outbox, settings.order, PARTITIONS, relay);
         }
@@ -83,7 +81,7 @@ impl<D: Backend> RelayOutbox<D> {
     /// Like [`exclusive`](Self::exclusive), but the leader also publishes the rows of the source
     /// `table`. Events that fail go to `outbox`. If `settings` require ordering, the table must have an order.
     pub fn append_only(
-        outbox: Outbox<D>,
+        outbox: Outbox,
         table: SourceTable,
         settings: &RelaySettings,
         lease: Duration,
@@ -215,12 +213,12 @@ impl<D: Backend> RelayOutbox<D> {
 
     /// Returns the ordered outbox through which events are claimed: in ordered mode, or for an ordered source
     /// table.
-    fn ordered_claims(&self) -> Option<&OrderedOutbox<D>> {
+    fn ordered_claims(&self) -> Option<&OrderedOutbox> {
         if let Self::Ordered(ordered, _) = self { Some(ordered) } else { self.source_outbox()?.ordered() }
     }
 
     /// Returns the leader's store for a source table and its retry table, if the relay has a source table.
-    pub(crate) fn source_outbox(&self) -> Option<&SourceOutbox<D>> {
+    pub(crate) fn source_outbox(&self) -> Option<&SourceOutbox> {
         if let Self::Exclusive(exclusive) = self { exclusive.append_only() } else { None }
     }
 
@@ -230,7 +228,7 @@ impl<D: Backend> RelayOutbox<D> {
     }
 
     /// Returns the underlying outbox table.
-    pub fn table(&self) -> &Outbox<D> {
+    pub fn table(&self) -> &Outbox {
         match self {
             Self::Competing(outbox) => outbox,
             Self::Ordered(ordered, _) => ordered.outbox(),
@@ -244,7 +242,7 @@ fn unique_name(relay: &str) -> String {
     format!("{relay}-{a:02x}{b:02x}{c:02x}{d:02x}")
 }
 
-impl<D: Backend> OutboxStore for RelayOutbox<D> {
+impl OutboxStore for RelayOutbox {
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         match self {
             Self::Competing(outbox) => outbox.claim(request).await,
@@ -299,7 +297,7 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
     }
 }
 
-impl<D: Backend> Partitioned for RelayOutbox<D> {
+impl Partitioned for RelayOutbox {
     async fn hold(&self, lease: Duration) -> Result<Option<Holdings>, StoreError> {
         match self {
             Self::Ordered(ordered, relay) if ordered.settings().partitions > 0 => {

@@ -15,7 +15,6 @@ use consign_core::lease::{ClaimRequest, Renewal};
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
-use consign_store::Backend;
 use consign_store::outbox::relay::idle::record_activity;
 use consign_store::outbox::source::take_marking_failure;
 use tokio::time::Instant;
@@ -140,20 +139,20 @@ impl StallsState {
 
 /// An outbox that claims within the limits of its process, and records the results of its claims and settles in
 /// [`Stalls`].
-pub(crate) struct WatchedOutbox<B> {
-    outbox: RelayOutbox<B>,
+pub(crate) struct WatchedOutbox {
+    outbox: RelayOutbox,
     stalls: Arc<Stalls>,
     /// Limits each claim to the relay's share of the bytes that the process may hold.
     member: RelayMember,
 }
 
-impl<B> WatchedOutbox<B> {
-    pub(crate) const fn new(outbox: RelayOutbox<B>, stalls: Arc<Stalls>, member: RelayMember) -> Self {
+impl WatchedOutbox {
+    pub(crate) const fn new(outbox: RelayOutbox, stalls: Arc<Stalls>, member: RelayMember) -> Self {
         Self { outbox, stalls, member }
     }
 }
 
-impl<B: Backend> OutboxStore for WatchedOutbox<B> {
+impl OutboxStore for WatchedOutbox {
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         let result = self.member.claim(request, |request| self.outbox.claim(request)).await;
         self.stalls.record_claim(result.as_ref().err());

@@ -9,7 +9,7 @@ use consign_core::failure::FailureReason;
 use consign_core::relay::{Order, pause_reason};
 use consign_core::route::DestinationName;
 use consign_core::settle::{SettleBatch, Transition};
-use consign_store::{Backend, Outbox};
+use consign_store::Outbox;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep;
 
@@ -43,9 +43,9 @@ impl Paused {
 
 /// Sends the paused destinations among `names` to `changes`, at startup and after every change. Wakes the events of
 /// the other destinations each time, and whenever `postponed_after_resume` is notified. Never returns.
-pub(super) async fn follow<B: Backend>(
+pub(super) async fn follow(
     pauses: Pauses,
-    outbox: Outbox<B>,
+    outbox: Outbox,
     names: Vec<DestinationName>,
     order: Order,
     changes: mpsc::Sender<Paused>,
@@ -90,7 +90,7 @@ fn paused_destinations(pauses: &[Pause]) -> Vec<DestinationName> {
 /// One pass is not enough: it updates a bounded number of rows, and meanwhile an ordered claim may postpone new
 /// events behind them. So this repeats until two passes in a row find the same events, which then wait for another
 /// reason, or both find none. Outside ordered mode, one empty pass is enough.
-async fn wake<B: Backend>(outbox: &Outbox<B>, paused: &[DestinationName], order: Order) {
+async fn wake(outbox: &Outbox, paused: &[DestinationName], order: Order) {
     let mut passes = 0;
     let mut last = None;
     while passes < PASSES_MAX {

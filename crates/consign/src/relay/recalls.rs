@@ -9,8 +9,8 @@ use std::time::Duration;
 use consign_core::relay::failures::recall::Recall;
 use consign_core::relay::{Order, Relay};
 use consign_core::time::Monotonic;
+use consign_store::Outbox;
 use consign_store::outbox::relay::recall::Recaller;
-use consign_store::{Backend, Outbox};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -29,7 +29,7 @@ pub(super) struct Recalls {
 }
 
 impl Recalls {
-    pub(super) fn new<B: Backend>(table: &Outbox<B>, order: Order) -> Self {
+    pub(super) fn new(table: &Outbox, order: Order) -> Self {
         Self { table: Some(Recaller::new(table, order)), ..Self::default() }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use consign_core::problem::{Problem, ProblemKind};
-use consign_store::{Backend, Database, Outbox};
+use consign_store::{Database, Outbox};
 
 use super::failures::PurgeFailures;
 use super::unapplied::UnappliedEvents;
@@ -13,11 +13,11 @@ use crate::problems;
 use crate::shutdown::Shutdown;
 
 /// Purges an outbox, and reports a problem while the purge keeps failing.
-pub struct ReportedPurge<B: Backend> {
+pub struct ReportedPurge {
     /// The name of the outbox.
     pub name: String,
     /// The outbox whose sent events and publish attempts are purged.
-    pub table: Outbox<B>,
+    pub table: Outbox,
     /// How long those rows are kept.
     pub periods: RetentionPeriods,
     /// Protects the events that were not applied. Only a purge of sent events needs it.
@@ -28,7 +28,7 @@ pub struct ReportedPurge<B: Backend> {
     pub is_shard: bool,
 }
 
-impl<B: Backend> ReportedPurge<B> {
+impl ReportedPurge {
     /// Purges every minute until shutdown.
     pub async fn run(self, shutdown: Shutdown) {
         let Self { name, table, periods, unapplied, home, is_shard } = &self;

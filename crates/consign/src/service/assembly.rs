@@ -9,6 +9,7 @@
 //!
 //! `options` selects a relay's mode and holds its defaults, `relay` and `consumers` describe and start the two
 //! halves of a service, and `tasks` supervises them. `open_source` lets a caller supply a consumer's source.
+//! `configured` has the entry points of the command line.
 
 use std::sync::Arc;
 
@@ -25,6 +26,7 @@ use crate::metrics::consumed::MeasuredConsumer;
 use crate::shutdown::Shutdown;
 use crate::wakeup::{self, Address};
 
+mod configured;
 mod consumers;
 mod default_mode;
 mod filter;
@@ -33,6 +35,7 @@ mod options;
 mod relay;
 mod tasks;
 
+pub use configured::{sql_consumer, start_service};
 pub use consumers::{AnyConsumer, ConsumerSpec, InboxSpec};
 pub use default_mode::{ModeChoice, ModeOrigin, Receiver, TableKind, default_mode};
 pub use filter::SharedFilter;
@@ -45,7 +48,7 @@ pub use tasks::{Ended, Service, TaskFailed};
 #[non_exhaustive]
 pub struct ServiceSpec<B = Database> {
     /// One relay for each outbox.
-    pub relays: Vec<RelaySpec<B>>,
+    pub relays: Vec<RelaySpec>,
     pub inbox: Option<InboxSpec<B>>,
     /// The address on which other processes signal a commit.
     pub wakeup_address: Option<Address>,

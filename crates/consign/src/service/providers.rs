@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use consign_broker::http::Provider;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
-use consign_store::Backend;
 
 use super::assembly::RelaySpec;
 use super::{Consign, StartError};
@@ -121,11 +120,11 @@ pub(super) fn check(providers: &[HttpDestination], broker_name: Option<&str>) ->
 }
 
 /// Adds the destinations to `relay`. Their routes come before the broker's, which matches every event.
-pub(super) async fn add_to_relay<B: Backend>(
+pub(super) async fn add_to_relay(
     providers: &[HttpDestination],
-    mut relay: RelaySpec<B>,
+    mut relay: RelaySpec,
     clock: ProcessClock,
-) -> Result<RelaySpec<B>, StartError> {
+) -> Result<RelaySpec, StartError> {
     let mut rules = Vec::new();
     for provider in providers {
         let client = Provider::new(provider.name.clone(), provider.options.clone()).await;

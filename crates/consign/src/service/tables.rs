@@ -6,7 +6,7 @@ use std::time::Duration;
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::schema::with_exact_payload;
-use consign_store::{Database, Inbox};
+use consign_store::{Database, Inbox, Outbox};
 use sqlx::Pool;
 
 use super::StartError;
@@ -55,7 +55,7 @@ impl ServiceTables {
         if let Some(finding) = relay.mode_finding(&database, &self.outbox).await.map_err(to_start_error)? {
             return Err(StartError::Mode(format!("{}: {}", finding.text, finding.fix)));
         }
-        let outbox = relay.open_outbox(store.clone(), self.outbox.clone());
+        let outbox = relay.open_outbox(database.clone(), self.outbox.clone());
         let outbox = outbox.check_schema().await.map_err(to_start_error)?;
         if self.records_calls {
             outbox.table().reject_outdated_call_tables().await.map_err(to_start_error)?;
@@ -67,16 +67,21 @@ impl ServiceTables {
         database.reject_open_tables(tables).await.map_err(StartError::Store)?;
         database.warn_of_exposure();
 
+        let appending = outbox.table().with_backend(store.clone());
         if !consumes {
-            return Ok((outbox, None));
+            return Ok(OpenedTables { outbox, appending, inbox: None });
         }
         let inbox = Inbox::new(store, self.markers.clone()).with_outbox(self.outbox.clone());
         // Beginning a transaction checks the schema of the marker table.
         let check = async { inbox.begin().await?.rollback().await };
         check.await.map_err(to_start_error)?;
-        Ok((outbox, Some(inbox)))
+        Ok(OpenedTables { outbox, appending, inbox: Some(inbox) })
     }
 }
 
-pub(super) type OpenedTables<DB> =
-    (RelayOutbox<<DB as Supported>::Backend>, Option<Inbox<<DB as Supported>::Backend>>);
+pub(super) struct OpenedTables<DB: Supported> {
+    pub(super) outbox: RelayOutbox,
+    /// The table of `outbox`, for the application's own transactions.
+    pub(super) appending: Outbox<DB::Backend>,
+    pub(super) inbox: Option<Inbox<DB::Backend>>,
+}

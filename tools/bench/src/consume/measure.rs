@@ -12,11 +12,12 @@ use consign::consumer::{ConflictPolicy, ConsumerSettings, Interpret, Observation
 use consign::inbox::{BuildConsumer, column};
 use consign::metrics::Registry;
 use consign::pause::Pauses;
-use consign::service::assembly::{AnyConsumer, ConsumerSpec, InboxSpec, ServiceSpec, SharedFilter};
+use consign::service::assembly::{
+    AnyConsumer, ConsumerSpec, InboxSpec, ServiceSpec, SharedFilter, sql_consumer, start_service,
+};
 use consign::shutdown::shutdown;
 use consign_config::Config;
 use consign_config::parts::AnyFilter;
-use consign_config::parts::running::start_service;
 use consign_core::declared::{
     Binding, BindingSource, Bindings, ComparedBinding, DeclaredComparison, DeclaredConsumer, ExpectRows,
     KeyTemplate, Statement,
@@ -100,13 +101,13 @@ pub async fn consume(
     if scratch.queue.is_kafka {
         eprintln!("bench: warming up the broker");
         for scratch in against.into_iter().chain([scratch; 2]) {
-            run(scratch, &declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
+            run(scratch, declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
         }
     }
 
     for round in 1..=ROUNDS {
         eprintln!("bench: round {round} of {ROUNDS}: {few} deliveries, one transaction each");
-        let speed = run(scratch, &declared("bench")?, &plain, single, (few, 0.0), &mut figures).await?;
+        let speed = run(scratch, declared("bench")?, &plain, single, (few, 0.0), &mut figures).await?;
         figures.single.push(speed);
 
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches");
@@ -114,13 +115,13 @@ pub async fn consume(
         sides.rotate_left(round as usize % 2);
         for (is_configured, scratch) in sides.into_iter().flatten() {
             let speed =
-                run(scratch, &declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
+                run(scratch, declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
             if is_configured { &mut figures.batched } else { &mut figures.against }.push(speed);
         }
 
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches, with duplicates");
         let speed =
-            run(scratch, &declared("bench")?, &plain, batched, (per_round, arguments.repeats), &mut figures)
+            run(scratch, declared("bench")?, &plain, batched, (per_round, arguments.repeats), &mut figures)
                 .await?;
         figures.repeats.push(speed);
 
@@ -132,33 +133,35 @@ pub async fn consume(
             // Each run starts with empty tables. A new consumer name gives it an empty filter too.
             let consumer = declared(&format!("bench-{}-{round}", std::process::id()))?;
             let speed =
-                run(scratch, &consumer, filter, batched, (per_round, arguments.repeats), &mut figures)
-                    .await?;
+                run(scratch, consumer, filter, batched, (per_round, arguments.repeats), &mut figures).await?;
             figures.filtered.push(speed);
         }
 
         eprintln!("bench: round {round} of {ROUNDS}: {some} deliveries in batches, with a Rust handler");
         let inbox = Inbox::new(scratch.inbox()?);
-        let speed =
-            run(scratch, &Arc::new(rust_consumer(&inbox)), &plain, batched, (some, 0.0), &mut figures)
-                .await?;
+        let speed = run(
+            scratch,
+            AnyConsumer::new(Arc::new(rust_consumer(&inbox))),
+            &plain,
+            batched,
+            (some, 0.0),
+            &mut figures,
+        )
+        .await?;
         figures.handler.push(speed);
     }
     Ok(figures)
 }
 
 /// Publishes and consumes the deliveries, audits the tables, and returns deliveries per second.
-async fn run<C>(
+async fn run(
     scratch: &Scratch,
-    consumer: &Arc<C>,
+    consumer: AnyConsumer,
     filter: &Arc<AnyFilter>,
     batching: Batching,
     (deliveries, repeats): (u32, f64),
     figures: &mut Figures,
-) -> anyhow::Result<f64>
-where
-    C: Interpret<Transaction> + 'static,
-{
+) -> anyhow::Result<f64> {
     scratch.reset().await?;
     let operations = publish(scratch, deliveries, repeats).await?;
     let elapsed = drain(scratch, consumer, filter, batching, u64::from(deliveries)).await?;
@@ -265,23 +268,20 @@ impl Source for Joined {
 }
 
 /// Consumes all deliveries and returns the elapsed time.
-async fn drain<C>(
+async fn drain(
     scratch: &Scratch,
-    consumer: &Arc<C>,
+    consumer: AnyConsumer,
     filter: &Arc<AnyFilter>,
     batching: Batching,
     deliveries: u64,
-) -> anyhow::Result<Duration>
-where
-    C: Interpret<Transaction> + 'static,
-{
+) -> anyhow::Result<Duration> {
     let counter =
         Arc::new(Counter { processed: AtomicU64::new(0), wanted: deliveries, complete: Notify::new() });
     let mut source = scratch.queue.source(batching.prefetch).await?;
     let first = tokio::time::timeout(DEADLINE, source.next()).await.context("no message was delivered")?;
 
     let reader = Reader::from_source(NAME, Joined { first, source });
-    let mut consumer = ConsumerSpec::new(reader, AnyConsumer::new(Arc::clone(consumer)), settings(batching));
+    let mut consumer = ConsumerSpec::new(reader, consumer, settings(batching));
     consumer.observer = Some(counter.clone());
     let mut inbox = InboxSpec::new(scratch.inbox()?, vec![consumer], Pauses::none());
     inbox.filter = SharedFilter::new(Arc::clone(filter));
@@ -319,7 +319,7 @@ fn settings(batching: Batching) -> ConsumerSettings {
 }
 
 /// Returns the consumer that awards points, built as if a config file declared it.
-fn declared(name: &str) -> anyhow::Result<Arc<DeclaredConsumer>> {
+fn declared(name: &str) -> anyhow::Result<AnyConsumer> {
     let binding = |pointer: &str| Binding {
         source: BindingSource::Pointer(pointer.into()),
         value_type: ValueType::Integer,
@@ -336,7 +336,7 @@ fn declared(name: &str) -> anyhow::Result<Arc<DeclaredConsumer>> {
     let key = KeyTemplate::parse("order:{order_id}:paid")?;
     let consumer = DeclaredConsumer::new(name, key, bindings, comparison, vec![statement]);
     consumer
-        .map(Arc::new)
+        .map(|consumer| sql_consumer(Arc::new(consumer)))
         .map_err(|problems| anyhow::anyhow!("the benchmark's consumer is invalid: {problems:?}"))
 }
 

@@ -13,13 +13,13 @@ use consign::partitions::{Partitioned, RelayOutbox};
 use consign::relay::RelaySettings;
 use consign::reload::{Changes, ReloadTrigger, reload};
 use consign::retention::unapplied::UnappliedEvents;
-use consign::service::assembly::{Ended, RelaySpec, ServiceSpec};
+use consign::service::assembly::{Ended, RelaySpec, ServiceSpec, start_service};
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::Wakeup;
 use consign_config::parts::service::describe_relay;
 use consign_config::parts::store::connect::with_outboxes_of;
 use consign_config::parts::store::relayed::{check_relayed, open_relayed};
-use consign_config::parts::{Broker, Store, running};
+use consign_config::parts::{Broker, Store};
 use consign_config::{Config, OutboxConfig, Sharing};
 use consign_core::ports::StoreError;
 use consign_dashboard::Dashboard;
@@ -275,7 +275,7 @@ impl UnstartedRelay {
         }
         let mut spec = ServiceSpec::new(self.clock, self.dashboard);
         spec.relays.push(self.spec);
-        let mut service = running::start_service(spec, self.stop).await?;
+        let mut service = start_service(spec, self.stop).await?;
         while let Some(ended) = service.join_next_in_order().await {
             if let Ended::Relay(outbox, totals) = ended? {
                 tracing::info!(outbox, totals = counters(&totals), "relay drained");

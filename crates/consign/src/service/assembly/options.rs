@@ -9,7 +9,7 @@ use consign_store::driver::identity;
 use consign_store::mapping::OutboxMapping;
 use consign_store::outbox::order_index::{NeededIndex, missing_index_finding};
 use consign_store::retention::{AttemptLog, Keeping, OnSent};
-use consign_store::{Backend, Database, Outbox, PayloadColumn, Schema, SourceTable};
+use consign_store::{Database, Outbox, PayloadColumn, Schema, SourceTable};
 
 use super::ModeOrigin;
 use crate::partitions::{LEASE, PARTITIONS, RelayOutbox};
@@ -173,7 +173,7 @@ impl RelayOptions {
     }
 
     /// Returns the outbox in this mode, without querying the database.
-    pub fn open_outbox<B: Backend>(&self, database: B, mapping: OutboxMapping) -> RelayOutbox<B> {
+    pub fn open_outbox(&self, database: Database, mapping: OutboxMapping) -> RelayOutbox {
         let Self { relay_name, settings, partitions, partition_lease, .. } = self;
         let outbox = Outbox::with_keeping(database, mapping, relay_name, self.keeping());
         let outbox = outbox.with_payload_max(self.payload_bytes_max.unwrap_or(u64::MAX));

@@ -16,9 +16,9 @@ use std::sync::Arc;
 use consign_core::ports::Destination;
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::route::{DestinationName, RouteTable};
+use consign_store::Database;
 use consign_store::outbox::maintenance::decide::without_kept_rows;
 use consign_store::outbox::source::copy_facts::set_makes_calls;
-use consign_store::{Backend, Database};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use tokio::sync::watch;
@@ -44,10 +44,10 @@ use crate::wakeup::Wakeup;
 
 /// The relay of one outbox.
 #[non_exhaustive]
-pub struct RelaySpec<B = Database> {
+pub struct RelaySpec {
     pub options: RelayOptions,
     /// The result of [`RelayOptions::open_outbox`].
-    pub outbox: RelayOutbox<B>,
+    pub outbox: RelayOutbox,
     pub destinations: BTreeMap<DestinationName, Arc<AnyDestination>>,
     pub routes: RouteTable,
     /// The pauses of the outbox's database.
@@ -68,16 +68,16 @@ pub struct RelaySpec<B = Database> {
     pub unapplied: Option<Arc<UnappliedEvents>>,
 }
 
-impl<B: Backend> RelaySpec<B> {
+impl RelaySpec {
     pub fn new(
         options: RelayOptions,
-        outbox: RelayOutbox<B>,
+        outbox: RelayOutbox,
         destinations: BTreeMap<DestinationName, Arc<AnyDestination>>,
         routes: RouteTable,
         pauses: Pauses,
     ) -> Self {
         Self {
-            home: outbox.table().database().clone().into(),
+            home: outbox.table().database().clone(),
             options,
             outbox,
             destinations,
@@ -163,7 +163,7 @@ impl<B: Backend> RelaySpec<B> {
 
     #[cfg(feature = "postgres")]
     fn start_listening(&self, service: &mut Service, shutdown: Shutdown) {
-        let database: Database = self.outbox.table().database().clone().into();
+        let database = self.outbox.table().database().clone();
         if let (Some(channel), Database::Postgres(database)) = (self.listen_channel.clone(), database) {
             let listening = crate::wakeup::listen_postgres(database, channel, self.wakeup.clone(), shutdown);
             service.spawn_support(TaskKind::RelaySupport, listening.boxed());
@@ -207,7 +207,7 @@ impl<B: Backend> RelaySpec<B> {
             let pending_conflict = watch::Sender::new(None);
             let comparing_pending = async {
                 let Some(source) = &source else { return };
-                let database = outbox.table().database().clone().into();
+                let database = outbox.table().database().clone();
                 let relay = SourceRelay { outbox: &name, table: source, database: &database, home: &home };
                 relay.compare_pending(&pending_conflict, shutdown.clone()).await;
             };
