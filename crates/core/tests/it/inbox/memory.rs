@@ -404,7 +404,8 @@ impl Handle {
 impl Receipt for Handle {
     async fn ack(self, _: AckPermit) -> Result<(), ReceiptLost> {
         self.step(Step::Ack)?;
-        while self.memory.steps().iter().filter(|step| **step == Step::Ack).count() < self.acks_per_write {
+        // Counting in every ack would make a long test quadratic.
+        while self.acks_per_write > 1 && self.memory.count(&Step::Ack) < self.acks_per_write {
             take_turns().await;
         }
         Ok(())

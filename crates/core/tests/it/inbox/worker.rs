@@ -1,5 +1,6 @@
 //! How the worker acknowledges, parks, dead-letters and retries deliveries.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -50,6 +51,7 @@ pub struct Process {
     pub pauses_take_time: bool,
     fraction: f64,
     passed: Arc<Mutex<Duration>>,
+    has_rested: Arc<AtomicBool>,
 }
 
 impl Process {
@@ -91,12 +93,13 @@ impl WorkerContext for Process {
     }
 
     fn rest(&self) {
+        self.has_rested.store(true, Ordering::Relaxed);
         self.note("rest");
     }
 
     fn resume(&self) {
         // Every batch calls `resume`, so log it only after a `rest`.
-        if self.log.lock().unwrap().contains(&"rest".into()) {
+        if self.has_rested.load(Ordering::Relaxed) {
             self.note("resume");
         }
     }
