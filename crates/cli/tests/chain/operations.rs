@@ -50,8 +50,8 @@ mod waiting_pushes;
 
 /// Runs each test on MySQL with RabbitMQ, and on SQLite with the embedded queue.
 ///
-/// The tests after `full:` run on the servers only with `--full`. List a test there if an earlier one already runs its
-/// command on servers.
+/// Without `--full`, each test runs once: those after `full:` on SQLite, and the others on the servers. List a test after
+/// `full:` if an earlier one already runs its command on servers.
 macro_rules! on_both {
     ($($name:ident)* $(; full: $($further:ident)+)?) => {
         mod on_mysql_and_rabbitmq {
@@ -69,6 +69,7 @@ macro_rules! on_both {
 
         mod on_sqlite_and_embedded {
             $(#[tokio::test(flavor = "multi_thread")]
+            #[ignore = "needs SQLite (--full)"]
             async fn $name() {
                 super::$name(crate::harness::Deployment::on_sqlite_and_embedded().await).await;
             })*
@@ -106,13 +107,14 @@ macro_rules! on_postgres {
     };
 }
 
-/// Runs each test, which takes a `Database`, on SQLite, PostgreSQL and MySQL.
+/// Runs each test, which takes a `Database`, on PostgreSQL and MySQL, and with `--full` on SQLite.
 macro_rules! on_each_database {
     ($($name:ident)*) => {$(
         mod $name {
             use crate::harness::Database;
 
             #[tokio::test(flavor = "multi_thread")]
+            #[ignore = "needs SQLite (--full)"]
             async fn sqlite() {
                 super::$name(Database::Sqlite).await;
             }
