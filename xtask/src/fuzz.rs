@@ -54,7 +54,7 @@ pub fn run_briefly() -> Result<()> {
 pub fn run(words: &[&str]) -> Result<ExitCode> {
     let options = Options::parse(words)?;
     let mut cargo = workspace::cargo();
-    cargo.args(["test", "--quiet", "--workspace", "--no-fail-fast", "--lib", "--bins", "--tests"]);
+    cargo.args(["test", "--quiet", "--no-fail-fast", "--lib", "--bins", "--tests"]);
     cargo.args(build::flags()).arg("--");
     cargo.arg(format!("fuzz::{}", options.target)).arg("--nocapture");
     cargo.env("CONSIGN_FUZZ_SECONDS", options.seconds.to_string());

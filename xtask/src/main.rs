@@ -56,8 +56,8 @@ usage: cargo xtask <command>
         `up` and `fetch` default to: mysql mariadb postgres pgbouncer rabbitmq rabbitmq4
 
   test [--full [--fresh]] [--strict] [--only STEP]... [--skip STEP]... [--jobs N] [--keep]
-        run the checks; if they pass, run the tests that `cargo test` ignores on one server of each product
-        STEP: checks (which are fmt tidy deny clippy) alerts lint test clients torture promises,
+        run the checks; if they pass, run `cargo test`, and the tests that it ignores on one server of each product
+        STEP: checks (which are fmt tidy deny clippy) cargo-test alerts lint test clients torture promises,
               and with --full: docs features sim fuzz examples frameworks browser
         --full adds further servers, table layouts and sizes, and the tests of advice; it resumes, and so
                omits what has passed with --full on exactly these files, unless you add --fresh
@@ -67,7 +67,6 @@ usage: cargo xtask <command>
         run the tests, ignored or not, whose name has every word of a FILTER; start only their servers
   test [--keep] --failed       repeat the tests and steps whose latest result is a failure
   flags                        print the arguments with which `cargo test` shares the build of `test`
-  in-memory COMMAND...         run a command with its temporary files in memory, which speeds up SQLite
   api                          rewrite the lists in api/, and the generated parts of the reference pages
   docs                         build the manual in target/docs/site with mdBook, and check its links
   kafka-toolchain              check for the packages that the feature `kafka` needs; install them as root
@@ -163,7 +162,6 @@ fn main() -> ExitCode {
             println!("{}", test::build::flags().join(" "));
             Ok(ExitCode::SUCCESS)
         }
-        ["in-memory", program, arguments @ ..] => test::scratch::run(program, arguments),
         ["kafka-toolchain"] => services::host::kafka_toolchain().map(|()| ExitCode::SUCCESS),
         ["tidy"] => tidy::run(),
         ["model", rest @ ..] => model::run(rest),

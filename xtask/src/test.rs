@@ -11,10 +11,11 @@ mod languages;
 mod listing;
 mod needs;
 mod options;
+mod plain;
 mod pytest;
 mod rails;
 mod runner;
-pub mod scratch;
+mod scratch;
 mod selection;
 mod servers;
 mod summary;
@@ -142,6 +143,9 @@ impl Run {
     }
 
     fn test_without_servers(&mut self) -> Result<()> {
+        let mut times = Vec::new();
+        self.step(Step::CargoTest, || plain::run(&mut times));
+        self.summary.tests.without_servers = times;
         self.step_with_warnings(Step::Docs, docs::check);
         if self.options.includes(Step::Features) {
             host::kafka_toolchain()?;

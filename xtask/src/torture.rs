@@ -31,7 +31,7 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
 /// Builds consign and the torture.
 fn build() -> Result<()> {
     let mut build = workspace::cargo();
-    build.args(["build", "--profile", "test", "--workspace", "--bin", "consign", "--bin", "consign-torture"]);
+    build.args(["build", "--profile", "test", "--bin", "consign", "--bin", "consign-torture"]);
     // Include a test target, so that cargo selects the test features and reuses the `cargo test` build.
     build.args(["--test", "chain"]);
     let status = build.args(flags()).status().context("cannot run cargo")?;

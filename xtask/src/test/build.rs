@@ -11,10 +11,9 @@ use crate::services::host;
 use crate::workspace;
 
 const FLAGS: [&str; 3] = [
+    "--workspace",
     // A plain `cargo test` leaves these out: the AWS SDK is slow to compile, and Kafka needs CMake and OpenSSL.
     "--features=consign-cli/aws,consign-cli/kafka",
-    // A panic message has its line number without debug information.
-    "--config=profile.test.debug=false",
     // Huge pages for the compiler's allocator, jemalloc. In a virtual machine they save a sixth of its CPU time.
     "--config=env.MALLOC_CONF='thp:always,metadata_thp:always,dirty_decay_ms:-1,muzzy_decay_ms:-1'",
 ];

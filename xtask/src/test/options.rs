@@ -14,6 +14,8 @@ pub enum Step {
     Tidy,
     Deny,
     Clippy,
+    /// The tests that need no server.
+    CargoTest,
     Docs,
     Features,
     Simulate,
@@ -32,11 +34,12 @@ pub enum Step {
 }
 
 impl Step {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
         Self::Clippy,
+        Self::CargoTest,
         Self::Docs,
         Self::Features,
         Self::Simulate,
@@ -63,8 +66,8 @@ impl Step {
     /// The cheap steps, whose failure stops the run.
     const CHECKS: [Self; 4] = [Self::Format, Self::Tidy, Self::Deny, Self::Clippy];
     /// The steps that always need the build of the tests.
-    pub const NEEDING_BUILD: [Self; 6] =
-        [Self::Clippy, Self::Fuzz, Self::Test, Self::Browser, Self::Torture, Self::Promises];
+    pub const NEEDING_BUILD: [Self; 7] =
+        [Self::Clippy, Self::CargoTest, Self::Fuzz, Self::Test, Self::Browser, Self::Torture, Self::Promises];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -72,6 +75,7 @@ impl Step {
             Self::Tidy => "tidy",
             Self::Deny => "deny",
             Self::Clippy => "clippy",
+            Self::CargoTest => "cargo-test",
             Self::Docs => "docs",
             Self::Features => "features",
             Self::Simulate => "sim",
@@ -240,7 +244,7 @@ mod tests {
     #[test]
     fn the_checks_and_the_other_steps_can_run_separately() {
         assert_eq!(steps(&["--only", "checks"]), "fmt tidy deny clippy");
-        assert_eq!(steps(&["--skip", "checks"]), "alerts lint test clients torture promises");
+        assert_eq!(steps(&["--skip", "checks"]), "cargo-test alerts lint test clients torture promises");
     }
 
     #[test]
@@ -257,7 +261,7 @@ mod tests {
 
     #[test]
     fn feature_sets_and_the_long_simulation_run_only_on_request() {
-        assert_eq!(steps(&[]), "fmt tidy deny clippy alerts lint test clients torture promises");
+        assert_eq!(steps(&[]), "fmt tidy deny clippy cargo-test alerts lint test clients torture promises");
         assert_eq!(steps(&["--full"]), Step::names());
         assert_eq!(steps(&["--only", "sim"]), "sim");
     }

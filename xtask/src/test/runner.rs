@@ -12,10 +12,13 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 
 use super::cpu_time;
+use super::summary::TestTime;
 use crate::services::process::Leader;
 
 /// Names the file in which `servers::environment` of testkit lists the variables that a test reads.
 const READ_LOG: &str = "CONSIGN_TEST_READ_LOG";
+/// Names the file in which a process of pytest lists its cases. See `clients/conformance/case_log.py`.
+const CASE_LOG: &str = "CONSIGN_TEST_CASE_LOG";
 
 /// A test that is ready to run.
 #[derive(Debug)]
@@ -38,6 +41,8 @@ pub struct Finished {
     pub failure: Option<String>,
     /// The environment variables through which the test has looked for servers.
     pub variables_read: Vec<String>,
+    /// The cases of a process of pytest. Empty for a Rust test.
+    pub cases: Vec<TestTime>,
 }
 
 impl Finished {
@@ -55,7 +60,8 @@ impl Job {
         let Self { group, name, mut command, timeout } = self;
         let log = logs.join(format!("{group} {name}.log").replace("::", ".").replace(' ', "."));
         let read_log = log.with_extension("env");
-        command.env(READ_LOG, &read_log);
+        let case_log = log.with_extension("cases.tsv");
+        command.env(READ_LOG, &read_log).env(CASE_LOG, &case_log);
         let started = Instant::now();
         let outcome = File::create(&log).context("cannot create the test's log").and_then(|file| {
             command.stdin(Stdio::null()).stderr(file.try_clone()?).stdout(file);
@@ -65,20 +71,38 @@ impl Job {
         let variables_read =
             fs::read_to_string(&read_log).unwrap_or_default().lines().map(str::to_owned).collect();
         let _ = fs::remove_file(read_log);
+        let cases = read_cases(&group, &fs::read_to_string(case_log).unwrap_or_default());
         let heading = format!("{:>6.1} s  {group} {name}", took.as_secs_f64());
         match outcome {
             Ok(cpu) => {
                 print(&format!("ok     {heading} (CPU {:.1} s)\n", cpu.as_secs_f64()));
-                Finished { group, name, took, cpu, failure: None, variables_read }
+                Finished { group, name, took, cpu, failure: None, variables_read, cases }
             }
             Err(error) => {
                 let output = String::from_utf8_lossy(&fs::read(&log).unwrap_or_default()).into_owned();
                 print(&format!("FAILED {heading}: {error:#}\n{output}\n"));
                 let failure = format!("{error:#}; see {}\n{}", log.display(), first_panic(&output));
-                Finished { group, name, took, cpu: Duration::ZERO, failure: Some(failure), variables_read }
+                Finished {
+                    group,
+                    name,
+                    took,
+                    cpu: Duration::ZERO,
+                    failure: Some(failure),
+                    variables_read,
+                    cases,
+                }
             }
         }
     }
+}
+
+fn read_cases(group: &str, log: &str) -> Vec<TestTime> {
+    let duration = |seconds: &str| Duration::try_from_secs_f64(seconds.parse().ok()?).ok();
+    let read = |line: &str| {
+        let [took, cpu, name] = line.splitn(3, '\t').collect::<Vec<_>>()[..] else { return None };
+        Some(TestTime { name: format!("{group} {name}"), took: duration(took)?, cpu: duration(cpu) })
+    };
+    log.lines().filter_map(read).collect()
 }
 
 /// Creates the folder for the logs, and deletes those of an earlier run.
@@ -172,7 +196,7 @@ mod tests {
             job("hangs", "sh", "exec sleep 600", Duration::from_millis(50)),
             job("fails", "sh", "exit 3", long),
             job("is_missing", "/nowhere/sh", "", long),
-            job("passes", "sh", "exit 0", long),
+            job("passes", "sh", r"printf '2.5\t0.5\tcase[a b]\n' > $CONSIGN_TEST_CASE_LOG", long),
         ];
         let recorded = Mutex::new(Vec::new());
 
@@ -185,5 +209,11 @@ mod tests {
         assert!(failure("fails").unwrap().starts_with("exit status: 3"));
         assert!(failure("is_missing").unwrap().starts_with("cannot run /nowhere/sh"));
         assert_eq!(failure("passes"), None);
+        let case = TestTime {
+            name: "some it case[a b]".into(),
+            took: Duration::from_millis(2500),
+            cpu: Some(Duration::from_millis(500)),
+        };
+        assert_eq!(finished[3].cases, [case]);
     }
 }

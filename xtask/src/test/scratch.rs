@@ -3,12 +3,8 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
-use anyhow::Result;
 use rustix::fs::statvfs;
-
-use crate::workspace;
 
 const MEMORY: &str = "/dev/shm";
 /// The minimum free space. Containers have only 64 MiB of shared memory by default.
@@ -35,15 +31,6 @@ impl Scratch {
     pub fn variable(&self) -> (String, String) {
         ("TMPDIR".into(), self.0.display().to_string())
     }
-}
-
-/// `cargo xtask in-memory`: runs a command with such a folder, if the machine can provide one.
-pub fn run(program: &str, arguments: &[&str]) -> Result<ExitCode> {
-    let scratch = Scratch::new();
-    super::succeeds(
-        workspace::command(program).args(arguments).envs(scratch.as_ref().map(Scratch::variable)),
-    )?;
-    Ok(ExitCode::SUCCESS)
 }
 
 impl Drop for Scratch {

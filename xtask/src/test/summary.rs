@@ -10,7 +10,7 @@ use super::cpu_time;
 use super::history::{History, TestVerdict};
 use super::runner::Finished;
 
-const SLOWEST_TESTS: usize = 20;
+const SLOWEST_TESTS: usize = 10;
 
 #[derive(Debug, Default)]
 pub struct Summary {
@@ -29,6 +29,8 @@ pub struct Summary {
 #[derive(Debug, Default)]
 pub struct TestResults {
     pub finished: Vec<Finished>,
+    /// The tests that have passed in the step `cargo-test`.
+    pub without_servers: Vec<TestTime>,
     /// The number of tests that were left for `--full`.
     pub skipped: usize,
 }
@@ -37,6 +39,28 @@ impl TestResults {
     pub fn failed(&self) -> usize {
         self.finished.iter().filter(|test| test.failure.is_some()).count()
     }
+
+    /// Returns the slowest tests of all kinds. A process of pytest counts as its cases.
+    fn slowest(&self) -> Vec<TestTime> {
+        let mut times = self.without_servers.clone();
+        for test in &self.finished {
+            if test.cases.is_empty() {
+                times.push(TestTime { name: test.id(), took: test.took, cpu: Some(test.cpu) });
+            }
+            times.extend_from_slice(&test.cases);
+        }
+        times.sort_by_key(|test| Reverse(test.took));
+        times.truncate(SLOWEST_TESTS);
+        times
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TestTime {
+    pub name: String,
+    pub took: Duration,
+    /// `None` if the test shared its process with others that ran at the same time.
+    pub cpu: Option<Duration>,
 }
 
 #[derive(Debug)]
@@ -94,18 +118,20 @@ impl Summary {
         self.steps.iter().any(|step| step.failure.is_some())
     }
 
-    pub fn print(&mut self) {
+    pub fn print(&self) {
         println!("\n== summary ==");
-        if !self.tests.finished.is_empty() {
-            self.print_test_times();
-        }
+        self.print_test_times();
         print_heading("step (CPU time of the whole machine)");
         for StepResult { name, took, cpu, failure } in &self.steps {
             let verdict = failure.as_ref().map_or("ok".into(), |reason| format!("FAILED: {reason}"));
-            print_row(*took, *cpu, &format!("{name}: {verdict}"));
+            print_row(*took, Some(*cpu), &format!("{name}: {verdict}"));
         }
         let steps = || self.steps.iter();
-        print_row(steps().map(|step| step.took).sum(), steps().map(|step| step.cpu).sum(), "all steps\n");
+        print_row(
+            steps().map(|step| step.took).sum(),
+            Some(steps().map(|step| step.cpu).sum()),
+            "all steps\n",
+        );
         // CI systems often keep only the end of a long log.
         for Finished { group, name, failure, .. } in &self.tests.finished {
             if let Some(failure) = failure {
@@ -141,21 +167,26 @@ impl Summary {
         println!("xtask test: {}", if self.has_failure() { "FAILED" } else { "all steps passed" });
     }
 
-    fn print_test_times(&mut self) {
-        self.tests.finished.sort_by_key(|test| Reverse(test.took));
-        print_heading("slowest tests (CPU time without servers)");
-        for test in self.tests.finished.iter().take(SLOWEST_TESTS) {
-            print_row(test.took, test.cpu, &format!("{} {}", test.group, test.name));
-        }
+    fn print_test_times(&self) {
         let mut groups: BTreeMap<&str, Vec<&Finished>> = BTreeMap::new();
         for test in &self.tests.finished {
             groups.entry(&test.group).or_default().push(test);
         }
-        print_heading("test binary (sum of its tests, which overlap)");
+        if !groups.is_empty() {
+            print_heading("test binary (sum of its tests on servers, which overlap)");
+        }
         for (group, tests) in groups {
             let took = tests.iter().map(|test| test.took).sum();
             let cpu = tests.iter().map(|test| test.cpu).sum();
-            print_row(took, cpu, &format!("{group} ({})", tests.len()));
+            print_row(took, Some(cpu), &format!("{group} ({})", tests.len()));
+        }
+
+        let slowest = self.tests.slowest();
+        if !slowest.is_empty() {
+            print_heading("slowest tests (CPU time without servers)");
+        }
+        for TestTime { name, took, cpu } in slowest {
+            print_row(took, cpu, &name);
         }
     }
 }
@@ -164,8 +195,9 @@ fn print_heading(subject: &str) {
     println!("\n{:>9} {:>9}  {subject}", "time", "CPU");
 }
 
-fn print_row(took: Duration, cpu: Duration, subject: &str) {
-    println!("{:>7.1} s {:>7.1} s  {subject}", took.as_secs_f64(), cpu.as_secs_f64());
+fn print_row(took: Duration, cpu: Option<Duration>, subject: &str) {
+    let seconds = |time: Duration| format!("{:.1} s", time.as_secs_f64());
+    println!("{:>9} {:>9}  {subject}", seconds(took), cpu.map(seconds).unwrap_or_default());
 }
 
 #[cfg(test)]
@@ -181,6 +213,34 @@ mod tests {
         summary.step("second", || Ok(()));
 
         assert!(summary.has_failure());
+    }
+
+    #[test]
+    fn the_slowest_tests_include_those_without_servers_and_the_cases_of_pytest() {
+        let time = |name: &str, seconds| TestTime {
+            name: name.into(),
+            took: Duration::from_secs(seconds),
+            cpu: None,
+        };
+        let process = |name: &str, seconds, cases| Finished {
+            group: "group".into(),
+            name: name.into(),
+            took: Duration::from_secs(seconds),
+            cpu: Duration::ZERO,
+            failure: None,
+            variables_read: Vec::new(),
+            cases,
+        };
+        let results = TestResults {
+            finished: vec![process("rust", 7, Vec::new()), process("pytest", 90, vec![time("case", 9)])],
+            without_servers: [vec![time("quick", 1); 20], vec![time("plain", 8)]].concat(),
+            skipped: 0,
+        };
+
+        let names: Vec<_> = results.slowest().into_iter().map(|test| test.name).collect();
+
+        assert_eq!(names.len(), 10);
+        assert_eq!(names[..4], ["case", "plain", "group rust", "quick"]);
     }
 
     #[test]
