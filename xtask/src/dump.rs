@@ -47,13 +47,16 @@ struct ScenarioFile {
     databases: &'static [Dialect],
 }
 
-/// SQLite has no exclusive mode, and `worker.py` needs a server.
-const SCENARIOS: [ScenarioFile; 5] = [
+/// SQLite has no exclusive mode, and a worker needs a server.
+const SCENARIOS: [ScenarioFile; 8] = [
     ScenarioFile { name: "scenario.toml", subfolder: "", first_format: FIRST_FORMAT, databases: ALL },
     ScenarioFile { name: "ordered.toml", subfolder: "ordered", first_format: 5, databases: ALL },
     ScenarioFile { name: "exclusive.toml", subfolder: "exclusive", first_format: 5, databases: SERVERS },
     ScenarioFile { name: "records.toml", subfolder: "records", first_format: 9, databases: ALL },
     ScenarioFile { name: "worker.toml", subfolder: "worker", first_format: 9, databases: SERVERS },
+    ScenarioFile { name: "tasks.toml", subfolder: "tasks", first_format: 10, databases: SERVERS },
+    ScenarioFile { name: "pushes.toml", subfolder: "pushes", first_format: 10, databases: ALL },
+    ScenarioFile { name: "consumers.toml", subfolder: "consumers", first_format: 10, databases: ALL },
 ];
 
 struct Options {

@@ -43,15 +43,22 @@ impl Dialect {
 
     /// Replaces the placeholders that `scenario.toml` describes.
     fn translate(self, statements: &str) -> String {
-        let [json, timestamp, days_ago] = match self {
-            Self::Postgres => ["JSONB", "TIMESTAMPTZ", "now() - INTERVAL '10' DAY"],
-            Self::Mysql => ["JSON", "DATETIME(6)", "NOW(6) - INTERVAL 10 DAY"],
-            Self::Sqlite => ["TEXT", "TEXT", "strftime('%Y-%m-%d %H:%M:%f000', 'now', '-10 days')"],
+        let [json, timestamp, serial] = match self {
+            Self::Postgres => ["JSONB", "TIMESTAMPTZ", "SERIAL"],
+            Self::Mysql => ["JSON", "DATETIME(6)", "INT AUTO_INCREMENT"],
+            Self::Sqlite => ["TEXT", "TEXT", "INTEGER"],
+        };
+        let in_hours = |hours: i32| match self {
+            Self::Postgres => format!("now() + INTERVAL '{hours}' HOUR"),
+            Self::Mysql => format!("NOW(6) + INTERVAL {hours} HOUR"),
+            Self::Sqlite => format!("strftime('%Y-%m-%d %H:%M:%f000', 'now', '{hours} hours')"),
         };
         statements
             .replace("{json}", json)
             .replace("{timestamp}", timestamp)
-            .replace("{ten_days_ago}", days_ago)
+            .replace("{serial}", serial)
+            .replace("{ten_days_ago}", &in_hours(-10 * 24))
+            .replace("{in_an_hour}", &in_hours(1))
     }
 }
 

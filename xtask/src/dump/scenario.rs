@@ -6,9 +6,9 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 use toml::{Table, Value};
 
-/// The config and the steps for one format.
 use super::database::Dialect;
 
+/// The config and the steps for one format.
 pub struct Scenario {
     pub config: String,
     pub steps: Vec<Step>,

@@ -102,16 +102,20 @@ impl<'a> Stage<'a> {
         Ok(())
     }
 
-    /// Returns a command of consign, the worker or the library's service. It lacks this process's variables, which could
+    /// Returns a command of consign, a worker or the library's service. It lacks this process's variables, which could
     /// point it at another database.
     fn program(&self, name: &str, step: &Step) -> Result<Command> {
         let mut command;
-        if name == "worker" {
+        if matches!(name, "worker" | "tasks") {
             let python = self.options.python.as_ref().context("this scenario needs --python")?;
+            // A stored error names the script's absolute path, unless the script is in the working folder.
+            let script = self.folder.join(format!("{name}.py"));
+            fs::copy(workspace::root().join(TESTS).join(format!("{name}.py")), &script)?;
+
             command = Command::new(python);
             command.env_clear().env("WORKER_BINARY", &self.options.binary);
             // A killed worker leaves its temporary folder behind.
-            command.env("TMPDIR", self.folder).arg(workspace::root().join(TESTS).join("worker.py"));
+            command.env("TMPDIR", self.folder).arg(script);
         } else if name == "library" {
             command = Command::new(self.options.library.as_ref().context("this scenario needs --library")?);
             command.env_clear();

@@ -4,6 +4,7 @@
 //! tests. From format 5 on, it has a subfolder for each of the relay's other [`modes`]. Formats 1 and 2 have other events,
 //! and tests of their own. [`since6`], [`since7`] and [`since8`] test the states that those formats have added.
 //! From format 9 on, there are also subfolders for the [`records`] that are no events, and for a [`worker`]'s tables.
+//! Format 10 adds subfolders for a worker's [`tasks`], and for the order of pushes and in a consumer, which [`since10`] tests.
 
 mod dump;
 mod format1;
@@ -11,9 +12,11 @@ mod format2;
 mod in_flight;
 mod modes;
 mod records;
+mod since10;
 mod since6;
 mod since7;
 mod since8;
+mod tasks;
 mod worker;
 
 use std::collections::BTreeSet;
@@ -39,7 +42,7 @@ macro_rules! formats {
     };
 }
 
-/// SQLite has no partition leases, no exclusive mode and no count of deletes, and the worker's scenario needs a server.
+/// SQLite has no partition leases, no exclusive mode and no count of deletes, and a worker needs a server.
 macro_rules! scenario {
     (ordered, $format:literal) => {
         on_servers!($format, Some("ordered"), modes:
@@ -71,6 +74,27 @@ macro_rules! scenario {
             each_unfinished_event_is_pushed_once
             a_replayed_push_has_the_id_in_its_marker
             the_outbox_stays_reserved_for_its_inbox
+        );
+    };
+    (tasks, $format:literal) => {
+        on_servers!($format, Some("tasks"), tasks:
+            tasks_keep_their_backoff_and_a_given_up_event_blocks_nothing
+            a_receipt_shows_that_the_marker_of_a_push_is_lost
+        );
+        mod python {
+            on_database!(on_postgres, Postgres, ignore = "needs PostgreSQL and Python with pip",
+                $format, Some("tasks"), tasks: each_task_continues_with_its_count_of_runs_and_its_idempotency_key);
+            on_database!(on_mysql, MySql, ignore = "needs MySQL and Python with pip",
+                $format, Some("tasks"), tasks: each_task_continues_with_its_count_of_runs_and_its_idempotency_key);
+        }
+    };
+    (pushes, $format:literal) => {
+        on_databases!($format, Some("pushes"), since10: only_the_dead_letter_of_ordered_mode_blocks_its_aggregate);
+    };
+    (consumers, $format:literal) => {
+        on_databases!($format, Some("consumers"), since10:
+            new_messages_wait_behind_the_parked_ones_and_all_are_applied_in_order
+            a_reprocessed_conflict_is_applied_once
         );
     };
 }
@@ -166,17 +190,20 @@ formats!(
     format6 = 6 [ordered, exclusive],
     format7 = 7 [ordered, exclusive],
     format8 = 8 [ordered, exclusive],
-    format9 = 9 [ordered, exclusive, records, worker]
+    format9 = 9 [ordered, exclusive, records, worker],
+    format10 = 10 [ordered, exclusive, records, worker, tasks, pushes, consumers]
 );
 
 since6!(format6_since6 = 6);
 since6!(format7_since6 = 7);
 since6!(format8_since6 = 8);
 since6!(format9_since6 = 9);
+since6!(format10_since6 = 10);
 
 since7!(format7_since7 = 7);
 since7!(format8_since7 = 8);
 since7!(format9_since7 = 9);
+since7!(format10_since7 = 10);
 
 mod format9_default_order {
     on_databases!(9, None, in_flight: without_a_mode_the_relay_does_not_start_and_the_commands_work);
@@ -184,6 +211,11 @@ mod format9_default_order {
 
 since8!(format8_since8 = 8);
 since8!(format9_since8 = 9);
+since8!(format10_since8 = 10);
+
+mod format10_since10 {
+    on_sqlite_file!(10, Some("records"), since10: a_declined_call_stays_decided);
+}
 
 #[test]
 fn every_dump_is_tested() {

@@ -40,6 +40,7 @@ pub struct Request {
 /// The migrated data and the config of an earlier release, just after its processes were killed.
 pub struct Upgrade {
     pub deployment: Deployment,
+    pub format: i64,
     pub events: Vec<Event>,
     handler: Handler,
     database: Database,
@@ -63,8 +64,9 @@ impl Upgrade {
         let config = read(if database == Database::Sqlite { "sqlite.toml" } else { "consign.toml" });
         // The configs of formats up to 9 may call the key `duplicates` by this other name.
         let config = config.replace("second_copy =", "duplicates =");
-        // The changelog's step for a config that has no default mode. The other dumps without a mode get their default.
+        // Up to format 9, a config that has no default mode needed no stated one.
         let config = match scenario {
+            _ if format >= 10 => config,
             None => config.replace("[relay]\n", &format!("[relay]\n{COMPETING}")),
             Some("records") if database == Database::Sqlite => format!("{config}\n[relay]\n{COMPETING}"),
             Some(_) => config,
@@ -83,7 +85,7 @@ impl Upgrade {
         if has_queue {
             queue.run(&format!("BEGIN; {} COMMIT", read(&format!("{name}.queue.sql")))).await;
         }
-        let upgrade = Self { deployment, events: events(&steps), handler, database, has_queue };
+        let upgrade = Self { deployment, format, events: events(&steps), handler, database, has_queue };
 
         let written_at = tables.lines().find_map(|line| line.strip_prefix("-- Unix time: ")).unwrap();
         // That time is rounded down, so one second less keeps the dump's last writes from moving into the future.
@@ -205,6 +207,19 @@ impl Upgrade {
             Request { name: payload["name"].as_str().unwrap().into(), idempotency_key: key.into() }
         };
         self.handler.exchanges().into_iter().map(request).collect()
+    }
+
+    /// Returns the names in the requests since the upgrade for one aggregate, whose ids are its letter and a digit.
+    pub fn later_requests_of(&self, aggregate: char) -> Vec<String> {
+        let is_of_aggregate = |name: &String| {
+            name.strip_prefix(aggregate)
+                .is_some_and(|rest| rest.starts_with(|next: char| next.is_ascii_digit()))
+        };
+        self.later_requests().into_iter().map(|request| request.name).filter(is_of_aggregate).collect()
+    }
+
+    pub fn handler_url(&self) -> &str {
+        &self.handler.url
     }
 
     /// Returns an event's name for each of its effects, sorted. The handler deduplicates by idempotency key, and the table

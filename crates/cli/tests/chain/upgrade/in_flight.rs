@@ -28,7 +28,9 @@ pub async fn the_leases_of_the_old_relay_last_until_they_expire(upgrade: Upgrade
     until_each_relay_has_claimed(&upgrade, &service).await;
     drain(service).await;
 
-    let requested: Vec<_> = upgrade.later_requests().into_iter().map(|request| request.name).collect();
+    // From format 10 on, the failed push has a waiting mark, so the start of a relay ends its backoff.
+    let requests = upgrade.later_requests().into_iter().map(|request| request.name);
+    let requested: Vec<_> = requests.filter(|name| upgrade.format < 10 || name != "push-fails").collect();
     assert_eq!(requested, ["push-new"]);
     let mut expected = [published, vec!["new".into()]].concat();
     expected.sort();

@@ -47,7 +47,8 @@ pub async fn a_discrepancy_stays_reported_and_keeps_its_date(upgrade: Upgrade) {
     assert_eq!(runtime_problem(&upgrade, "check-discrepancies")["count"], 1);
 
     run_command(&["reconcile", "--grace", "0s"], &deployment.config).assert_stdout(3, &["unmarked"]);
-    assert_eq!(deployment.lines("SELECT run FROM consign_reconcile ORDER BY run").await, ["1", "2"]);
+    let runs = "SELECT run FROM consign_reconcile WHERE check_name = 'points' ORDER BY run";
+    assert_eq!(deployment.lines(runs).await, ["1", "2"]);
     assert_eq!(deployment.sql().text(FIRST_SEEN).await, Some(first_seen));
 }
 

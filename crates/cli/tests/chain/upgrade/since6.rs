@@ -69,7 +69,7 @@ pub async fn a_postponed_event_resumes_when_the_delayed_event_is_deleted(upgrade
         "UPDATE eu_event SET available_at = {due}, locked_until = {mark} WHERE event_id = 'f2-postponed'"
     );
     deployment.run(&postpone).await;
-    deployment.run("DELETE FROM eu_event WHERE event_id = 'f1-delayed'").await;
+    deployment.run("DELETE FROM eu_event WHERE event_id LIKE 'f1-%'").await;
 
     let service = take_over(&upgrade).await;
     until_effects_include(&upgrade, &["f2-postponed".into()]).await;
