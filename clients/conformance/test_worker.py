@@ -173,7 +173,6 @@ def test_timeout_sets_the_lease_and_the_drain(empty_site: Site) -> None:
     assert "retention" not in repr(usual) and "dashboard" not in usual
 
 
-@rule_of_consign
 def test_workers_share_the_work_and_a_killed_one_loses_nothing(site: Site) -> None:
     first, second = (site.start(concurrency=2, timeout_seconds=PATIENT) for _ in range(2))
     both = {first.process.pid: 2, second.process.pid: 2}
