@@ -63,6 +63,7 @@ async fn a_lost_event_is_found_although_another_tenant_has_used_its_id() {
     let deployment = tenants(Database::Sqlite, "[1, 2]", consumer).await;
     let config = &deployment.config;
     deployment.replace_in_config("t{each}-", "");
+    deployment.append_config("[reconcile]\nverify_seconds = 1");
     deployment.run("CREATE TABLE invoice (event_id TEXT)").await;
     insert(&deployment, "outbox_1", "paid", "NEW").await;
     run_command(&["run", "--until-idle"], config).assert_success();
@@ -77,7 +78,6 @@ async fn a_lost_event_is_found_although_another_tenant_has_used_its_id() {
         .assert_stdout(3, &["neither the consumer's database"]);
     run_command(&["trace", "paid"], config)
         .assert_stdout(3, &["was applied by this event", "no marker of paid"]);
-    deployment.append_config("[reconcile]\nverify_seconds = 1");
     let mut running = Child::monitored("relay", config, &[]);
     running.until_metric("consign_unapplied_events", "kind=\"overdue\"", |events| events == 1).await;
     running.drain(WAIT_LIMIT).await;
