@@ -25,8 +25,8 @@ async fn stall() {
     }
 }
 
-/// Calls `find` until it returns a value, or returns `None` after `deadline`. The pause between calls starts at 20 ms or
-/// less and grows to `pause_max`, so that an expensive check does not take the CPU from the work it waits for.
+/// Calls `find` until it returns a value, or returns `None` after `deadline`. The pause between calls grows from 20 ms or
+/// less to `pause_max`, and sooner after a slow call, so that an expensive check does not take the CPU from the work it waits for.
 pub async fn poll<T>(
     deadline: Duration,
     pause_max: Duration,
@@ -36,10 +36,12 @@ pub async fn poll<T>(
     let began = Instant::now();
     let polling = async {
         loop {
+            let called = Instant::now();
             if let Some(found) = find().await {
                 return found;
             }
-            tokio::time::sleep((began.elapsed() / 10).max(2 * QUICKLY).min(pause_max)).await;
+            let pause = (began.elapsed() / 10).max(2 * called.elapsed()).max(2 * QUICKLY);
+            tokio::time::sleep(pause.min(pause_max)).await;
         }
     };
     tokio::time::timeout(deadline, Box::pin(polling)).await.ok()
