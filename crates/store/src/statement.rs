@@ -265,8 +265,10 @@ impl<'a> Rendering<'a> {
                 2
             } else {
                 // Copy up to the next character that can start another kind of token.
-                let begins = |&(_, next): &(usize, char)| "'-/I:@".contains(next) || is_quote(next);
-                rest.char_indices().skip(1).find(begins).map_or(rest.len(), |(at, _)| at)
+                let begins = |next: &u8| {
+                    matches!(next, b'\'' | b'-' | b'/' | b'I' | b':' | b'@') || is_quote(char::from(*next))
+                };
+                rest.as_bytes()[1..].iter().position(begins).map_or(rest.len(), |at| at + 1)
             };
 
             let (token, after) = rest.split_at(length);
