@@ -49,7 +49,7 @@ const SUITE_TIMEOUT: Duration = Duration::from_mins(30);
 /// With `--full`, the suites have more variants, and share the machine with more tests. On two cores, that of the clients
 /// can then need more than an hour.
 const FULL_SUITE_TIMEOUT: Duration = Duration::from_hours(2);
-/// The number of tests that use the shared servers at once. Most of them wait for leases, locks or servers.
+/// The number of tests that run at once. Most of them wait for leases, locks or servers.
 const PARALLEL_TESTS: usize = 6;
 /// The seed is fixed, so that every run injects the same faults.
 const TORTURE_ARGUMENTS: [&str; 5] = ["--short", "--events", "10000", "--seed", "1"];
@@ -144,7 +144,8 @@ impl Run {
 
     fn test_without_servers(&mut self) -> Result<()> {
         let mut times = Vec::new();
-        self.step(Step::CargoTest, || plain::run(&mut times));
+        let parallel = self.options.jobs.unwrap_or(PARALLEL_TESTS);
+        self.step(Step::CargoTest, || plain::run(parallel, &mut times));
         self.summary.tests.without_servers = times;
         self.step_with_warnings(Step::Docs, docs::check);
         if self.options.includes(Step::Features) {

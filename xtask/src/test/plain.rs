@@ -23,11 +23,12 @@ const USER_SETTINGS: [(&str, &str); 4] = [
     ("CONSIGN__STORE__URL", "invalid"),
 ];
 
-/// Runs the tests, and adds their times to `times`.
-pub fn run(times: &mut Vec<TestTime>) -> Result<()> {
+/// Runs the tests, `parallel` at a time, and adds their times to `times`.
+pub fn run(parallel: usize, times: &mut Vec<TestTime>) -> Result<()> {
     let scratch = Scratch::new();
     let mut cargo = workspace::cargo();
     cargo.args(["test", "--no-fail-fast", RUNNER]).args(build::flags()).env_remove("RUSTC_WORKSPACE_WRAPPER");
+    cargo.env("RUST_TEST_THREADS", parallel.to_string());
     cargo.envs(USER_SETTINGS).envs(scratch.as_ref().map(Scratch::variable));
     let mut cargo = cargo.stdout(Stdio::piped()).spawn().context("cannot run cargo")?;
 
