@@ -1,6 +1,6 @@
 //! `cargo xtask test`: runs the checks and then the selected tests, and prints a summary.
 //!
-//! The steps run one after another, so nothing compiles while tests wait for servers.
+//! The steps run one after another, so only the doctests compile while tests wait for servers.
 
 mod alerts;
 pub mod build;
@@ -49,7 +49,7 @@ const SUITE_TIMEOUT: Duration = Duration::from_mins(30);
 /// With `--full`, the suites have more variants, and share the machine with more tests. On two cores, that of the clients
 /// can then need more than an hour.
 const FULL_SUITE_TIMEOUT: Duration = Duration::from_hours(2);
-/// The number of tests that run at once. Most of them wait for leases, locks or servers.
+/// The number of tests that use the shared servers at once. Most of them wait for leases, locks or servers.
 const PARALLEL_TESTS: usize = 6;
 /// The seed is fixed, so that every run injects the same faults.
 const TORTURE_ARGUMENTS: [&str; 5] = ["--short", "--events", "10000", "--seed", "1"];
@@ -143,10 +143,6 @@ impl Run {
     }
 
     fn test_without_servers(&mut self) -> Result<()> {
-        let mut times = Vec::new();
-        let parallel = self.options.jobs.unwrap_or(PARALLEL_TESTS);
-        self.step(Step::CargoTest, || plain::run(parallel, &mut times));
-        self.summary.tests.without_servers = times;
         self.step_with_warnings(Step::Docs, docs::check);
         if self.options.includes(Step::Features) {
             host::kafka_toolchain()?;
@@ -172,15 +168,16 @@ impl Run {
         Ok(())
     }
 
-    /// Runs the selected Rust tests and the pytest suites, and then the torture.
+    /// Runs `cargo test`, the selected Rust tests and the pytest suites, and then the torture.
     fn test_on_servers(&mut self, build: &Build) -> Result<()> {
-        if !self.has_suites() && !self.options.includes_any(&[Step::Test, Step::Torture, Step::Promises]) {
+        let has_suites = self.has_suites() || self.options.includes(Step::CargoTest);
+        if !has_suites && !self.options.includes_any(&[Step::Test, Step::Torture, Step::Promises]) {
             return Ok(());
         }
         let mut site = Site::from_environment()?;
         site.flushes = false;
         let tests = if self.options.includes(Step::Test) { self.select(build, &site)? } else { Vec::new() };
-        if self.has_suites() || !tests.is_empty() {
+        if has_suites || !tests.is_empty() {
             self.start_servers_and_test(&site, &tests)?;
         }
         self.step(Step::Torture, || run_torture(&site, &TORTURE_ARGUMENTS));
@@ -289,7 +286,7 @@ impl Run {
             };
             let mut finished = Vec::new();
             summary.step(Step::Test.name(), || {
-                finished = run_tests(options, tests, site, &servers, &record)?;
+                finished = run_tests(options, tests, site, &servers, scratch.as_ref(), &record)?;
                 let failed = finished.iter().filter(|test| test.failure.is_some()).count();
                 ensure!(failed == 0, "{failed} of {} tests failed", finished.len());
                 Ok(())
@@ -325,6 +322,7 @@ fn run_tests(
     tests: &[Test],
     site: &Site,
     servers: &Servers,
+    scratch: Option<&Scratch>,
     record: &(impl Fn(&Finished) + Sync),
 ) -> Result<Vec<Finished>> {
     let mut solo_jobs = Vec::new();
@@ -354,12 +352,15 @@ fn run_tests(
         jobs.push(Job::new(&test.binary.name, &test.label(), command, TEST_TIMEOUT));
     }
 
+    let plain_job = options.includes(Step::CargoTest).then(|| plain::job(scratch.map(Scratch::variable)));
+
     let logs = runner::empty_log_folder(site.folder.join("tests"))?;
     let parallel = options.jobs.unwrap_or(PARALLEL_TESTS);
     let mut finished = runner::run(solo_jobs, 1, &logs, record);
     finished.extend(runner::run(early_jobs, parallel, &logs, record));
 
     thread::scope(|scope| {
+        let plain = scope.spawn(|| runner::run(Vec::from_iter(plain_job), 1, &logs, record));
         // The outage tests run one at a time, on a second set of servers.
         let outages = scope.spawn(|| {
             let finished = runner::run(outage_jobs, 1, &logs, record);
@@ -372,7 +373,9 @@ fn run_tests(
             finished
         });
         finished.extend(runner::run(shared_jobs, parallel, &logs, record));
-        finished.extend(outages.join().expect("the runner returns failures instead of panicking"));
+        for thread in [plain, outages] {
+            finished.extend(thread.join().expect("the runner returns failures instead of panicking"));
+        }
         Ok(finished)
     })
 }

@@ -97,6 +97,7 @@ impl Step {
         let name = self.name();
         match self {
             Self::Test | Self::Lint => None,
+            Self::CargoTest => Some([format!("{name} {}", super::plain::NAME)].into()),
             Self::Clients | Self::Examples | Self::Frameworks => {
                 let parts = super::pytest::parts(self).iter().map(|part| format!("{name} {}", part.name));
                 Some(parts.chain([format!("{name}: build and lint")]).collect())
@@ -108,7 +109,8 @@ impl Step {
     /// Returns the step that a saved result belongs to: `clients` for `clients pytest` and `clients: build and lint`.
     /// Returns `None` for Rust tests, which are repeated one by one.
     pub fn of_result(id: &str) -> Option<Self> {
-        let separator = if id.ends_with(" pytest") { " " } else { ": " };
+        let separator =
+            if id.ends_with(" pytest") || id.starts_with(Self::CargoTest.name()) { " " } else { ": " };
         let name = id.split_once(separator).map_or(id, |(name, _)| name);
         Self::ALL.into_iter().find(|&step| step != Self::Test && step.name() == name)
     }
@@ -249,12 +251,18 @@ mod tests {
 
     #[test]
     fn failures_select_their_steps_and_tests_at_the_size_at_which_they_failed() {
-        let ids = ["clients workers pytest", "examples: build and lint", "sim runs seeds::all", "torture"];
+        let ids = [
+            "cargo-test workspace",
+            "clients workers pytest",
+            "examples: build and lint",
+            "sim runs seeds::all",
+            "torture",
+        ];
         let mut options = Options::parse(&["--failed"]).unwrap();
 
         options.select_failures(Failures { ids: ids.map(String::from).into(), is_full: true });
 
-        assert_eq!(options.only, [Step::Clients, Step::Examples, Step::Torture, Step::Test]);
+        assert_eq!(options.only, [Step::CargoTest, Step::Clients, Step::Examples, Step::Torture, Step::Test]);
         assert_eq!(options.filter, Filter::Ids(["sim runs seeds::all".into()].into()));
         assert!(options.full);
     }

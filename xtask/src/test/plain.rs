@@ -1,19 +1,24 @@
 //! The step `cargo-test`: a plain `cargo test` of the whole workspace, on the shared build.
+//!
+//! Its tests and those on servers each leave a core idle for much of the time, so they run side by side.
 
-use std::io::{BufRead, BufReader};
-use std::process::Stdio;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-
 use super::build;
-use super::scratch::Scratch;
+use super::options::Step;
+use super::runner::Job;
 use super::summary::TestTime;
 use crate::workspace;
 
-/// Rust's test harness never stops a test that hangs. It prints the time of each test only with an unstable option.
+/// The job's name within its step.
+pub const NAME: &str = "workspace";
+/// With these threads, the job ends shortly before the tests on servers.
+const THREADS: &str = "3";
+/// Rust's test harness names a test that runs for over a minute, but never stops it.
+const TIMEOUT: Duration = Duration::from_mins(90);
+/// The harness prints the time of each test only with an unstable option.
 const RUNNER: &str = r#"--config=target."cfg(target_os = \"linux\")".runner = [
-    "sh", "-c", 'RUSTC_BOOTSTRAP=1 exec timeout --verbose 10m "$@" -Zunstable-options --report-time', "sh"
+    "sh", "-c", 'RUSTC_BOOTSTRAP=1 exec "$@" -Zunstable-options --report-time', "sh"
 ]"#;
 /// A test fails if it passes one of these settings on to consign.
 const USER_SETTINGS: [(&str, &str); 4] = [
@@ -23,37 +28,18 @@ const USER_SETTINGS: [(&str, &str); 4] = [
     ("CONSIGN__STORE__URL", "invalid"),
 ];
 
-/// Runs the tests, `parallel` at a time, and adds their times to `times`.
-pub fn run(parallel: usize, times: &mut Vec<TestTime>) -> Result<()> {
-    let scratch = Scratch::new();
+pub fn job(scratch: Option<(String, String)>) -> Job {
     let mut cargo = workspace::cargo();
     cargo.args(["test", "--no-fail-fast", RUNNER]).args(build::flags()).env_remove("RUSTC_WORKSPACE_WRAPPER");
-    cargo.env("RUST_TEST_THREADS", parallel.to_string());
-    cargo.envs(USER_SETTINGS).envs(scratch.as_ref().map(Scratch::variable));
-    let mut cargo = cargo.stdout(Stdio::piped()).spawn().context("cannot run cargo")?;
-
-    let mut failed = Vec::new();
-    for line in BufReader::new(cargo.stdout.take().context("cannot read the output of cargo")?).split(b'\n') {
-        let line = String::from_utf8_lossy(&line?).into_owned();
-        println!("{line}");
-        match result_of(&line) {
-            Some((name, "FAILED", _)) => failed.push(name.to_owned()),
-            Some((name, _, Some(took))) => times.push(TestTime { name: name.into(), took, cpu: None }),
-            Some(_) | None => {}
-        }
-    }
-
-    let status = cargo.wait()?;
-    ensure!(status.success(), "{status}; the failed tests are {failed:?}");
-    Ok(())
+    cargo.env("RUST_TEST_THREADS", THREADS).envs(USER_SETTINGS).envs(scratch);
+    Job::new(Step::CargoTest.name(), NAME, cargo, TIMEOUT).with_cases_in_output(time_of)
 }
 
-/// Reads the name, the verdict and the time from a line such as `test claims::order ... ok <1.250s>`.
-fn result_of(line: &str) -> Option<(&str, &str, Option<Duration>)> {
+/// Reads a line such as `test claims::order ... ok <1.250s>`.
+fn time_of(line: &str) -> Option<TestTime> {
     let (name, result) = line.strip_prefix("test ")?.split_once(" ... ")?;
-    let (verdict, time) = result.split_once(" <").unwrap_or((result, ""));
-    let seconds = time.strip_suffix("s>").and_then(|seconds| seconds.parse().ok());
-    Some((name, verdict, seconds.map(Duration::from_secs_f64)))
+    let seconds = result.split_once(" <")?.1.strip_suffix("s>")?.parse().ok()?;
+    Some(TestTime { name: name.into(), took: Duration::try_from_secs_f64(seconds).ok()?, cpu: None })
 }
 
 #[cfg(test)]
@@ -61,12 +47,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_result_is_read_with_and_without_its_time() {
-        assert_eq!(
-            result_of("test a::b ... ok <1.250s>"),
-            Some(("a::b", "ok", Some(Duration::from_millis(1250))))
-        );
-        assert_eq!(result_of("test a.rs (line 3) ... FAILED"), Some(("a.rs (line 3)", "FAILED", None)));
-        assert_eq!(result_of("test result: ok. 2 passed; 0 failed"), None);
+    fn only_a_test_that_has_run_has_a_time() {
+        let time = TestTime { name: "a::b".into(), took: Duration::from_millis(1250), cpu: None };
+
+        assert_eq!(time_of("test a::b ... ok <1.250s>"), Some(time));
+        assert_eq!(time_of("test a::c ... ignored, needs MySQL"), None);
+        assert_eq!(time_of("test result: ok. 2 passed; 0 failed"), None);
     }
 }

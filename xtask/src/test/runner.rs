@@ -27,6 +27,8 @@ pub struct Job {
     name: String,
     command: Command,
     timeout: Duration,
+    /// Reads the time of a case from a line of the output.
+    case_in_line: fn(&str) -> Option<TestTime>,
 }
 
 #[derive(Debug)]
@@ -41,7 +43,7 @@ pub struct Finished {
     pub failure: Option<String>,
     /// The environment variables through which the test has looked for servers.
     pub variables_read: Vec<String>,
-    /// The cases of a process of pytest. Empty for a Rust test.
+    /// The cases of a process of pytest or of `cargo test`. Empty for a single test.
     pub cases: Vec<TestTime>,
 }
 
@@ -53,11 +55,15 @@ impl Finished {
 
 impl Job {
     pub fn new(group: &str, name: &str, command: Command, timeout: Duration) -> Self {
-        Self { group: group.into(), name: name.into(), command, timeout }
+        Self { group: group.into(), name: name.into(), command, timeout, case_in_line: |_| None }
+    }
+
+    pub fn with_cases_in_output(self, case_in_line: fn(&str) -> Option<TestTime>) -> Self {
+        Self { case_in_line, ..self }
     }
 
     fn run(self, logs: &Path) -> Finished {
-        let Self { group, name, mut command, timeout } = self;
+        let Self { group, name, mut command, timeout, case_in_line } = self;
         let log = logs.join(format!("{group} {name}.log").replace("::", ".").replace(' ', "."));
         let read_log = log.with_extension("env");
         let case_log = log.with_extension("cases.tsv");
@@ -71,7 +77,11 @@ impl Job {
         let variables_read =
             fs::read_to_string(&read_log).unwrap_or_default().lines().map(str::to_owned).collect();
         let _ = fs::remove_file(read_log);
-        let cases = read_cases(&group, &fs::read_to_string(case_log).unwrap_or_default());
+
+        let output = String::from_utf8_lossy(&fs::read(&log).unwrap_or_default()).into_owned();
+        let mut cases = read_cases(&group, &fs::read_to_string(case_log).unwrap_or_default());
+        cases.extend(output.lines().filter_map(case_in_line));
+
         let heading = format!("{:>6.1} s  {group} {name}", took.as_secs_f64());
         match outcome {
             Ok(cpu) => {
@@ -79,7 +89,6 @@ impl Job {
                 Finished { group, name, took, cpu, failure: None, variables_read, cases }
             }
             Err(error) => {
-                let output = String::from_utf8_lossy(&fs::read(&log).unwrap_or_default()).into_owned();
                 print(&format!("FAILED {heading}: {error:#}\n{output}\n"));
                 let failure = format!("{error:#}; see {}\n{}", log.display(), first_panic(&output));
                 Finished {

@@ -29,8 +29,6 @@ pub struct Summary {
 #[derive(Debug, Default)]
 pub struct TestResults {
     pub finished: Vec<Finished>,
-    /// The tests that have passed in the step `cargo-test`.
-    pub without_servers: Vec<TestTime>,
     /// The number of tests that were left for `--full`.
     pub skipped: usize,
 }
@@ -40,9 +38,9 @@ impl TestResults {
         self.finished.iter().filter(|test| test.failure.is_some()).count()
     }
 
-    /// Returns the slowest tests of all kinds. A process of pytest counts as its cases.
+    /// Returns the slowest tests of all kinds. A process of pytest or of `cargo test` counts as its cases.
     fn slowest(&self) -> Vec<TestTime> {
-        let mut times = self.without_servers.clone();
+        let mut times = Vec::new();
         for test in &self.finished {
             if test.cases.is_empty() {
                 times.push(TestTime { name: test.id(), took: test.took, cpu: Some(test.cpu) });
@@ -173,7 +171,7 @@ impl Summary {
             groups.entry(&test.group).or_default().push(test);
         }
         if !groups.is_empty() {
-            print_heading("test binary (sum of its tests on servers, which overlap)");
+            print_heading("test binary (sum of its tests, which overlap)");
         }
         for (group, tests) in groups {
             let took = tests.iter().map(|test| test.took).sum();
@@ -216,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn the_slowest_tests_include_those_without_servers_and_the_cases_of_pytest() {
+    fn the_slowest_tests_include_the_cases_of_a_suite_but_not_the_suite() {
         let time = |name: &str, seconds| TestTime {
             name: name.into(),
             took: Duration::from_secs(seconds),
@@ -232,15 +230,17 @@ mod tests {
             cases,
         };
         let results = TestResults {
-            finished: vec![process("rust", 7, Vec::new()), process("pytest", 90, vec![time("case", 9)])],
-            without_servers: [vec![time("quick", 1); 20], vec![time("plain", 8)]].concat(),
+            finished: vec![
+                process("rust", 7, Vec::new()),
+                process("suite", 90, [vec![time("quick", 1); 20], vec![time("case", 9)]].concat()),
+            ],
             skipped: 0,
         };
 
         let names: Vec<_> = results.slowest().into_iter().map(|test| test.name).collect();
 
         assert_eq!(names.len(), 10);
-        assert_eq!(names[..4], ["case", "plain", "group rust", "quick"]);
+        assert_eq!(names[..3], ["case", "group rust", "quick"]);
     }
 
     #[test]
