@@ -26,7 +26,8 @@ def jdbc_url(url: URL) -> str:
         "postgresql": {"sslmode": "disable", "connectTimeout": "60", "prepareThreshold": "0"},
     }[url.get_backend_name()]
     login = {"user": url.username or "", "password": url.password or ""}
-    bare = URL.create(url.get_backend_name(), None, None, url.host, url.port, url.database, options | login)
+    query = {**options, **url.query, **login}
+    bare = URL.create(url.get_backend_name(), None, None, url.host, url.port, url.database, query)
     return f"jdbc:{bare}"
 
 

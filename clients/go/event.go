@@ -18,10 +18,6 @@ const (
 	maxPayloadBytes = 1 << 20
 	maxHeaderBytes  = 8192
 	maxDelayDays    = 365
-
-	// These keep a statement below each driver's limit on parameters, and below MySQL's max_allowed_packet.
-	maxStatementRows  = 1000
-	maxStatementBytes = 1 << 20
 )
 
 // Event is a row of the outbox. Only Type is required.
@@ -93,47 +89,6 @@ func (s *Store[Tx]) prepare(ctx context.Context, event *Event) row {
 	}
 	s.warnAboutPayload(ctx, *event)
 	return r
-}
-
-func (s *Store[Tx]) insertRows(ctx context.Context, tx Tx, rows []row) error {
-	start, size := 0, 0
-	for i, row := range rows {
-		size += row.jsonBytes
-		if end := i + 1; end == len(rows) || end-start == maxStatementRows || size >= maxStatementBytes {
-			insert, values := insertOf(rows[start:end])
-			if err := s.driver.Exec(ctx, tx, s.render(insert), values...); err != nil {
-				return fmt.Errorf("consign: cannot write the event: %w", err)
-			}
-			start, size = end, 0
-		}
-	}
-	return nil
-}
-
-// insertOf returns the statement that inserts the rows, and its values.
-func insertOf(rows []row) (string, []any) {
-	var columns []string
-	for _, row := range rows {
-		for _, column := range row.columns {
-			if !slices.Contains(columns, column) {
-				columns = append(columns, column)
-			}
-		}
-	}
-
-	var values []any
-	tuples, expressions := make([]string, len(rows)), make([]string, len(columns))
-	for i, row := range rows {
-		for j, column := range columns {
-			expressions[j] = "DEFAULT"
-			if own := slices.Index(row.columns, column); own >= 0 {
-				expressions[j] = row.expressions[own]
-				values = append(values, row.values[own])
-			}
-		}
-		tuples[i] = "(" + strings.Join(expressions, ", ") + ")"
-	}
-	return "INSERT INTO @outbox_event (" + strings.Join(columns, ", ") + ") VALUES " + strings.Join(tuples, ", "), values
 }
 
 func (s *Store[Tx]) headersOf(ctx context.Context, event Event) map[string]string {
@@ -230,6 +185,9 @@ func (r *row) add(column, expression string, value any) {
 }
 
 func (r *row) text(field, text string, limit int) any {
+	if !utf8.ValidString(text) { // json.Marshal would replace the invalid bytes
+		r.err = errors.Join(r.err, fmt.Errorf("%s is not valid UTF-8", field))
+	}
 	r.checkSize(field, utf8.RuneCountInString(text), "characters", limit)
 	return nullIfEmpty(text)
 }

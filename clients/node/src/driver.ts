@@ -36,6 +36,8 @@ export interface Driver<Tx> {
    * and `cancel` needs it.
    */
   execute?(tx: Tx, sql: string, values: Value[]): Promise<number>;
+  /** @internal Closes a statement that will not run again, for a library that keeps each text prepared. */
+  unprepare?(tx: Tx, sql: string): void;
   /**
    * @internal Runs a SELECT outside any transaction. It is for a library that ends a transaction by itself after
    * a timeout, so that the store could not restore a setting of MySQL's session.

@@ -71,6 +71,7 @@ export function drizzleStore<Tx extends object>(
     },
     query: (tx, sql, values) => base.query(clientOf(tx), sql, values),
     execute: (tx, sql, values) => base.execute(clientOf(tx), sql, values),
+    unprepare: (tx, sql) => base.unprepare?.(clientOf(tx), sql),
     describePool: () => base.describePool(),
     async guard(tx, guard) {
       const guarded: Tx = await transactionOn(await base.guard(clientOf(tx), guard));

@@ -70,8 +70,15 @@ export function eventRow(event: OutboxEvent): EventRow {
   };
 }
 
+interface Insert {
+  sql: string;
+  values: Value[];
+  /** A single row has one of eight texts. The text of several depends on their number and their values. */
+  isReusable: boolean;
+}
+
 /** Returns the statements that insert the rows in their order. */
-export function* eventInserts(rows: readonly EventRow[], dialect: Dialect): Generator<[sql: string, Value[]]> {
+export function* eventInserts(rows: readonly EventRow[], dialect: Dialect): Generator<Insert> {
   let batch: EventRow[] = [];
   let characters = 0;
   for (const row of rows) {
@@ -85,18 +92,19 @@ export function* eventInserts(rows: readonly EventRow[], dialect: Dialect): Gene
   if (batch.length) yield insert(batch, dialect);
 }
 
-function insert(rows: readonly EventRow[], dialect: Dialect): [sql: string, Value[]] {
+function insert(rows: readonly EventRow[], dialect: Dialect): Insert {
+  const isReusable = rows.length === 1;
   const columns = [...new Set(rows.flatMap(Object.keys))];
   const values: Value[] = [];
   const expression = (column: string, value: Value | undefined) => {
     if (value === undefined) return "DEFAULT";
-    if (value === null) return "NULL";
+    if (value === null && !isReusable) return "NULL";
     values.push(value);
     return column === "available_at" ? AFTER_MICROSECONDS[dialect] : "?";
   };
 
   const tuples = rows.map((row) => `(${columns.map((column) => expression(column, row[column])).join(", ")})`);
-  return [`INSERT INTO @outbox_event (${columns.join(", ")}) VALUES ${tuples.join(", ")}`, values];
+  return { sql: `INSERT INTO @outbox_event (${columns.join(", ")}) VALUES ${tuples.join(", ")}`, values, isReusable };
 }
 
 /**

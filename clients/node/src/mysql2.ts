@@ -59,6 +59,13 @@ export function mysqlDriver(pool: Pool): Driver<Connection> {
     },
     execute: async (connection, sql, values) =>
       (await connection.execute<ResultSetHeader>(sql, values))[0].affectedRows,
+    unprepare(connection, sql) {
+      // A closed connection emits an error at once, which would end the process without a listener.
+      const ignore = () => {};
+      connection.on("error", ignore);
+      connection.unprepare(sql);
+      connection.off("error", ignore);
+    },
     describePool: () => describeMysqlPool(pool.pool),
     guard: guardConnection,
   };

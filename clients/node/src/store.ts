@@ -115,7 +115,13 @@ export class Store<Tx> {
 
   async #insertEvents(tx: Tx, rows: readonly EventRow[], method: string): Promise<void> {
     await this.#requireTransaction(tx, method);
-    for (const [sql, values] of eventInserts(rows, this.driver.dialect)) await this.query(tx, sql, values);
+    for (const { sql, values, isReusable } of eventInserts(rows, this.driver.dialect)) {
+      try {
+        await this.query(tx, sql, values);
+      } finally {
+        if (!isReusable) this.driver.unprepare?.(tx, this.render(sql));
+      }
+    }
   }
 
   /**

@@ -128,6 +128,10 @@ class Driver(ABC, Generic[Transaction]):
         """Returns the schema of consign's tables, for a caller that names none."""
         return None
 
+    def _native_connection(self, transaction: Transaction) -> object:
+        """Returns the object that keeps the transaction's prepared statements."""
+        return transaction
+
     def _separate_transaction(self) -> AbstractContextManager[Transaction]:
         """Like `transaction`, but never in a session that the application's code shares."""
         return self.transaction()

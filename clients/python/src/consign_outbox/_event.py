@@ -4,6 +4,7 @@ import dataclasses
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from datetime import date, time
 from decimal import Decimal
 from enum import Enum
@@ -36,6 +37,8 @@ _CHARACTERS_MAX = {
     "business_key": 128,
     "routing_key": 255,
 }
+# psycopg's setting, and the cache of SQLAlchemy's adapter for asyncpg, which has no public switch.
+_CACHE_SETTINGS = ("prepare_threshold", "_prepared_statement_cache")
 
 _warnings = Warnings()
 
@@ -161,7 +164,22 @@ def insert_events(
             # Another class, such as UnicodeEncodeError, builds its own message.
             error.add_note(f"event {position} of the list")
             raise
-    return _insert_rows(driver, transaction, rows, schema)
+
+    with _unprepared(driver._native_connection(transaction)):
+        return _insert_rows(driver, transaction, rows, schema)
+
+
+@contextmanager
+def _unprepared(connection: object) -> Iterator[None]:
+    """Turns off the connection's cache of prepared statements, because each list has a text of its own."""
+    settings = {name: getattr(connection, name) for name in _CACHE_SETTINGS if hasattr(connection, name)}
+    for name in settings:
+        setattr(connection, name, None)
+    try:
+        yield
+    finally:
+        for name, value in settings.items():
+            setattr(connection, name, value)
 
 
 def _insert_rows(

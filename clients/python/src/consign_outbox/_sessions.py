@@ -104,6 +104,11 @@ class SessionDriver(Driver[Session]):
             if not guard.refusal:
                 transaction.flush()
 
+    def _native_connection(self, transaction: Session) -> object:
+        connection = _connection(transaction)
+        pooled = connection.connection
+        return pooled.dbapi_connection if connection.dialect.driver == "asyncpg" else pooled.driver_connection
+
     def _derive_url(self, transaction: Session, database: str, user: str) -> str:
         connection = _connection(transaction)
         arguments = _connect_arguments(connection.engine)

@@ -102,6 +102,9 @@ class DjangoDriver(Driver[BaseDatabaseWrapper]):
     def _default_schema(self) -> str | None:
         return find_schema(connections[self._using]) if is_app_installed() else None
 
+    def _native_connection(self, transaction: BaseDatabaseWrapper) -> object:
+        return transaction.connection
+
     def _release_connection(self) -> None:
         if not connections[self._using].in_atomic_block:
             connections[self._using].close()

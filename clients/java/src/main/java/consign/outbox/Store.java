@@ -196,12 +196,23 @@ public sealed class Store permits SpringStore {
                 characters += value instanceof JsonText json ? json.text().length() : 0;
             }
             if (end == rows.size() || end - start == STATEMENT_ROWS_MAX || characters >= STATEMENT_CHARACTERS_MAX) {
-                String tuples = String.join(", ", Collections.nCopies(end - start, "(" + parameters + ")"));
-                Object[] values = rows.subList(start, end).stream().flatMap(List::stream).toArray();
-                update(connection, "INSERT INTO @outbox_event (" + columns + ") VALUES " + tuples, values);
+                insertRows(connection, columns, parameters, rows.subList(start, end));
                 start = end;
                 characters = 0;
             }
+        }
+    }
+
+    private void insertRows(Connection connection, String columns, String parameters, List<List<Object>> rows)
+            throws SQLException {
+        String tuples = String.join(", ", Collections.nCopies(rows.size(), "(" + parameters + ")"));
+        String sql = qualify("INSERT INTO @outbox_event (" + columns + ") VALUES " + tuples);
+        try (var statement = connection.prepareStatement(sql)) {
+            if (rows.size() > 1) {
+                Unprepared.mark(statement);
+            }
+            bind(statement, rows.stream().flatMap(List::stream).toArray());
+            statement.executeUpdate();
         }
     }
 
