@@ -128,6 +128,14 @@ async fn the_tls_variables_of_libpq_are_defaults_for_the_url() {
         ("", vec![BINDING, (ROOT, &*own)], None),
         (&*own_in_url, vec![(ROOT, &*other)], None),
         ("channel_binding=disable", vec![BINDING], None),
+        ("", vec![("PGSSLMODE", "verify_full")], Some("PGSSLMODE")),
+        ("", vec![("PGCHANNELBINDING", "required")], Some("PGCHANNELBINDING")),
+        ("channel_binding=required", vec![], Some("channel_binding")),
+        ("sslaccept=Strict", vec![], Some("sslaccept")),
+        ("", vec![("PGGSSENCMODE", "require")], Some("PGGSSENCMODE")),
+        ("", vec![("PGREQUIRESSL", "1"), (ROOT, &*other)], Some(UNTRUSTED)),
+        ("", vec![("PGSSLMODE", ""), ("PGCHANNELBINDING", "")], None),
+        ("sslmode=require", vec![("PGSSLMODE", "verify_full")], None),
     ]
     .map(|(query, variables, refusal)| {
         let output = connect(&deployment, &format!("{server}?{query}"), &variables);

@@ -111,13 +111,14 @@ impl Options {
             }
         }
 
-        if take(&["gssencmode"]).is_some_and(|value| value == "require") {
+        if is_required("gssencmode", take(&["gssencmode"]), "PGGSSENCMODE")? {
             return Err(invalid(
-                "has gssencmode=require, which is not supported: use sslmode=verify-full instead",
+                "has gssencmode=require, or inherits it from PGGSSENCMODE, which is not supported: use \
+                 sslmode=verify-full instead",
             ));
         }
-        let channel_binding = take(&["channel_binding"]).or_else(|| env::var("PGCHANNELBINDING").ok());
-        resolved.wants_channel_binding = channel_binding.is_some_and(|value| value == "require");
+        resolved.wants_channel_binding =
+            is_required("channel_binding", take(&["channel_binding"]), "PGCHANNELBINDING")?;
 
         // Decide the TLS mode.
         let authority = take(&["sslrootcert"]);
@@ -128,7 +129,13 @@ impl Options {
             self.ssl_mode(stated_mode.as_deref(), take(&["ssl"]).as_deref(), authority.as_deref())?;
         // sqlx has no channel binding. Its purpose is to rule out a man in the middle, and so does a verified
         // certificate and host name. Prisma's `sslaccept=strict` asks for that verification itself.
-        let is_strict = take(&["sslaccept"]).is_some_and(|value| value == "strict");
+        let is_strict = match take(&["sslaccept"]).as_deref() {
+            Some("strict") => true,
+            Some("accept_invalid_certs") | None => false,
+            Some(_) => {
+                return Err(invalid("has an unknown sslaccept: set it to strict or accept_invalid_certs"));
+            }
+        };
         let is_off = matches!(mode, Some(PgSslMode::Disable));
         if resolved.wants_channel_binding && is_off {
             return Err(invalid(
@@ -160,7 +167,10 @@ impl Options {
         let names_authority = authority.is_some() || self.certificate_authority.is_some();
         let is_verified = tcp_host(&address).is_some_and(|host| names_authority || is_public_host(host));
         let default_mode = if is_verified { PgSslMode::VerifyFull } else { PgSslMode::Prefer };
-        let mut mode = mode.or_else(|| env::var("PGSSLMODE").ok()?.parse().ok()).unwrap_or(default_mode);
+        let mut mode = match mode {
+            Some(mode) => mode,
+            None => inherited_mode(default_mode)?,
+        };
 
         // sqlx has read `PGSSLROOTCERT`, but does not let the authority raise the mode.
         let default_authority = env::var("PGSSLROOTCERT").ok();
@@ -233,6 +243,40 @@ impl Options {
             |names: &str| names.split(',').map(|name| quoted(name.trim())).collect::<Vec<_>>().join(", ");
         let schema = self.schema.iter().map(|names| format!("search_path = {}", path(names)));
         Ok(zone.chain(schema).collect())
+    }
+}
+
+/// An empty variable counts as unset.
+fn variable(name: &str) -> Option<String> {
+    Some(env::var_os(name)?.to_string_lossy().into_owned()).filter(|value| !value.is_empty())
+}
+
+/// Reads a parameter, or else its variable, that can demand a protection. As in libpq, an unknown value is an error,
+/// because it may be a mistyped `require`.
+fn is_required(parameter: &str, stated: Option<String>, variable_name: &str) -> Result<bool, StoreError> {
+    match stated.or_else(|| variable(variable_name)).as_deref() {
+        Some("require") => Ok(true),
+        Some("prefer" | "disable" | "") | None => Ok(false),
+        Some(_) => Err(invalid(&format!(
+            "has an unknown {parameter}, or inherits it from {variable_name}: set it to disable, prefer or require"
+        ))),
+    }
+}
+
+/// Returns the mode of `PGSSLMODE`, or else `default`, which libpq's old variable `PGREQUIRESSL` can only raise.
+fn inherited_mode(default: PgSslMode) -> Result<PgSslMode, StoreError> {
+    let requires_tls = variable("PGREQUIRESSL").is_some_and(|value| value.starts_with('1'));
+    match variable("PGSSLMODE").as_deref() {
+        // node-postgres has this name for `require`.
+        Some("no-verify") => Ok(PgSslMode::Require),
+        Some(mode) => mode.parse().map_err(|_| {
+            invalid(
+                "inherits an unknown TLS mode from PGSSLMODE: set that variable to disable, prefer, require, \
+                 verify-ca or verify-full",
+            )
+        }),
+        None if requires_tls && matches!(default, PgSslMode::Prefer) => Ok(PgSslMode::Require),
+        None => Ok(default),
     }
 }
 
