@@ -92,7 +92,7 @@ async fn open_tables_are_refused_until_the_printed_statement_has_closed_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
-async fn indirect_grants_are_refused_and_policies_that_name_a_role_are_accepted() {
+async fn indirect_grants_are_refused_and_policies_that_limit_the_rows_are_accepted() {
     let deployment = hosted_database().await;
     set_up(&deployment.config);
 
@@ -115,6 +115,38 @@ async fn indirect_grants_are_refused_and_policies_that_name_a_role_are_accepted(
         ))
         .await;
     assert_delivers(&deployment).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_policy_that_admits_every_row_to_the_api_leaves_the_table_open() {
+    const RESTRICTED: &str = "USING (true); CREATE POLICY second ON outbox_event AS RESTRICTIVE";
+    let deployment = hosted_database().await;
+    set_up(&deployment.config);
+    deployment
+        .run("GRANT SELECT, INSERT ON outbox_event TO web_anon; ALTER TABLE outbox_event ENABLE ROW LEVEL SECURITY")
+        .await;
+
+    for (policy, is_open) in [
+        ("FOR INSERT WITH CHECK (true)", true),
+        ("FOR INSERT TO web_anon WITH CHECK (true)", true),
+        ("TO web_anon USING (true)", true),
+        ("USING (false) WITH CHECK (true)", true),
+        (&format!("{RESTRICTED} FOR SELECT USING (false)"), true),
+        (&format!("{RESTRICTED} TO pg_monitor USING (false)"), true),
+        (&format!("{RESTRICTED} TO web_anon USING (false)"), false),
+        ("TO pg_monitor USING (true)", false),
+        ("FOR INSERT WITH CHECK (event_type = 'OrderPaid')", false),
+    ] {
+        deployment
+            .run(&format!(
+                "DROP POLICY IF EXISTS first ON outbox_event; DROP POLICY IF EXISTS second ON outbox_event;
+                 CREATE POLICY first ON outbox_event {policy}"
+            ))
+            .await;
+        let migrate = run_command(&["migrate"], &deployment.config);
+        assert_eq!((migrate.code, migrate.mentions("[table-exposed]")), (0, is_open), "{policy}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -398,8 +398,16 @@ LEFT JOIN pg_roles AS api ON api.rolname IN (''anon'', ''anonymous'', ''authenti
 WHERE c.oid IN (SELECT id FROM listed) AND acl.grantee <> c.relowner
     AND acl.privilege_type IN (''SELECT'', ''INSERT'', ''UPDATE'', ''DELETE'', ''USAGE'')
     AND (api.oid IS NOT NULL OR acl.grantee = 0 AND has_schema_privilege(''public'', n.oid, ''USAGE''))
-    AND (NOT c.relrowsecurity OR (
-        SELECT bool_and(polpermissive) AND bool_or(0 = ANY(polroles) AND pg_get_expr(polqual, polrelid) = ''true'')
-        FROM pg_policy WHERE polrelid = c.oid))
+    AND (NOT c.relrowsecurity OR api.rolbypassrls OR (
+        SELECT bool_or(polpermissive AND admits_all) AND bool_and(polpermissive OR admits_all)
+        FROM pg_policy, pg_get_expr(polqual, polrelid) AS old_rows,
+            pg_get_expr(COALESCE(polwithcheck, polqual), polrelid) AS new_rows,
+            LATERAL (SELECT (acl.privilege_type <> ''INSERT'' AND old_rows = ''true''
+                OR acl.privilege_type IN (''INSERT'', ''UPDATE'') AND new_rows = ''true'') IS TRUE AS admits_all) AS policy
+        WHERE polrelid = c.oid
+            AND CAST(polcmd AS TEXT) IN (''*'',
+                CASE acl.privilege_type WHEN ''SELECT'' THEN ''r'' WHEN ''INSERT'' THEN ''a'' WHEN ''UPDATE'' THEN ''w'' ELSE ''d'' END)
+            AND EXISTS (SELECT FROM unnest(polroles) AS role
+                WHERE CASE role WHEN 0 THEN TRUE ELSE pg_has_role(api.oid, role, ''USAGE'') END)))
 ) AS grants WHERE reaches_api
 LOOP EXECUTE closing; END LOOP; END';
