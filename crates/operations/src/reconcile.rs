@@ -54,6 +54,7 @@ mod push;
 mod recipient;
 pub(crate) mod records;
 pub mod repair;
+mod shared_ids;
 mod sorted;
 mod superseded;
 mod walk;

@@ -34,6 +34,7 @@ use super::folder::Folder;
 use super::outcome::{Basis, Discrepancy, Kind, Origin, Outcome, Place, Unverified};
 use super::recipient::expects_by_time;
 use super::records::{EVENTS_MAX, Expectation, Found, Recipient, Record, Records};
+use super::shared_ids::may_be_shared;
 use super::sorted::{KeyEntry, Sorted, Weight};
 use super::superseded::SupersededFilter;
 use super::walk::{AgeWindow, Segment};
@@ -42,6 +43,8 @@ use crate::places::Sender;
 
 /// Maximum number of event types that are remembered as matched. Events of further types stay unmatched.
 const TYPES_MAX: usize = 10_000;
+const SHARED_IDS: &str = "several outboxes have sent events with the same id, and the consumer may have skipped one as a \
+     duplicate of another: check its data for the unmatched events, and give each outbox an id_prefix";
 
 #[derive(Default)]
 pub struct ForeignOutcome {
@@ -105,8 +108,8 @@ pub async fn check(
     let mut filter = SupersededFilter::new(run, recipient);
     let mut unmatched = 0;
     let mut batch = Vec::new();
-
-    while let Some(UnrecordedEvent { weight, event, .. }) = candidates.next()? {
+    let mut has_shared_ids = false;
+    while let Some(UnrecordedEvent { others_with_id, weight, event, .. }) = candidates.next()? {
         let is_absent = event.record == Record::Absent;
         let type_has_records = is_absent && coverage.types_by_key.contains(&event.event_type);
         let is_declared = is_absent && coverage.is_declared(&records, &event);
@@ -116,6 +119,7 @@ pub async fn check(
             // Nothing shows that the service records events of this type.
             Weight::Due if !type_has_records && !is_declared => {
                 unmatched += 1;
+                has_shared_ids |= others_with_id > 0;
                 unverified.add_unmatched(event.id, event.event_type);
             }
             Weight::Due if coverage.is_too_recent_for_clean_up(&event, run.options.grace) => {
@@ -140,14 +144,19 @@ pub async fn check(
     filter.flush(&mut outcome).await?;
     outcome.counts.unjudged += unmatched;
 
-    // No event at all has a record. That suggests a wrong config, so report the check as not verified.
-    if outcome.counts.right == 0 && (unmatched + outcome.counts.missing > 0 || coverage.shows_clean_up()) {
+    if has_shared_ids {
+        unverified.add_reason(SHARED_IDS.into());
+    } else if outcome.counts.right == 0
+        && (unmatched + outcome.counts.missing > 0 || coverage.shows_clean_up())
+    {
+        // No event at all has a record, which suggests a wrong config.
         unverified.add_reason(records.explain_no_match(records.is_empty().await?).reason);
     }
     Ok(ForeignOutcome { outcome, derives_all_keys })
 }
 
 /// Copies the candidates from the file `suspects` to the file `unmarked`, except for those whose id is in a marker.
+/// An id that several outboxes have sent needs a marker for each.
 async fn drop_found_by_id(
     run: &Reconciler<'_>,
     records: &Records,
@@ -158,8 +167,14 @@ async fn drop_found_by_id(
     let mut marked_ids = scan_event_ids(run, records, folder).await?;
     let mut candidates = folder.lines("suspects")?;
     let mut unmarked = folder.draft("unmarked")?;
+    let mut counted_id = None;
+    let mut markers = 0;
     while let Some(candidate) = candidates.next::<UnrecordedEvent>()? {
-        if marked_ids.skip_to(&candidate.message_id).await? {
+        if counted_id.as_ref() != Some(&candidate.message_id) {
+            markers = marked_ids.count(&candidate.message_id).await?;
+            counted_id = Some(candidate.message_id.clone());
+        }
+        if markers > candidate.others_with_id {
             remember(&mut coverage.types_by_id, &candidate.event.event_type);
             outcome.counts.right += 1;
         } else {
@@ -173,6 +188,9 @@ async fn drop_found_by_id(
 #[derive(Serialize, Deserialize)]
 struct UnrecordedEvent {
     message_id: String,
+    /// The number of other outboxes' events with this id.
+    #[serde(default)]
+    others_with_id: usize,
     /// Whether the absence may be reported (`Due`), is only counted (`Undecided`, `Undated`), or is ignored.
     weight: Weight,
     event: LookedUp,
@@ -293,14 +311,28 @@ async fn scan_events(
 
     let mut coverage = Coverage::default();
     let mut candidates = folder.draft("suspects")?;
-    while let Some(KeyEntry { key, weight, origin, .. }) = events.next().await? {
-        let Origin::Lookup(event) = origin else { continue };
-        coverage.add(&event);
-        outcome.counts.left += 1;
-        if event.record.is_found() {
-            outcome.counts.right += 1;
-        } else {
-            candidates.add(&UnrecordedEvent { message_id: key, weight, event: *event })?;
+    while let Some(first) = events.next().await? {
+        let mut with_id = vec![first];
+        while let Some(entry) = events.next_of(&with_id[0].key).await? {
+            with_id.push(entry);
+        }
+
+        let others = with_id.len() - 1;
+        for KeyEntry { key, weight, origin, .. } in with_id {
+            let Origin::Lookup(event) = origin else { continue };
+            coverage.add(&event);
+            outcome.counts.left += 1;
+            if event.record.is_found() {
+                outcome.counts.right += 1;
+            } else {
+                let others_with_id = if may_be_shared(&event.id) { others } else { 0 };
+                candidates.add(&UnrecordedEvent {
+                    message_id: key,
+                    others_with_id,
+                    weight,
+                    event: *event,
+                })?;
+            }
         }
     }
     candidates.finish()?;

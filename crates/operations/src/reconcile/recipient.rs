@@ -35,6 +35,8 @@ pub(crate) struct Recipient {
     role: RecipientRole,
     /// Events that were created earlier, in Unix microseconds, need no record.
     pub since: Option<i64>,
+    /// All known outboxes, including those that the recipient does not read from.
+    pub(super) senders: Arc<[Sender]>,
 }
 
 #[derive(Clone)]
@@ -66,12 +68,14 @@ pub(super) const fn expects_by_time(since: Option<i64>, event: &Event) -> Expect
 impl Recipient {
     /// Returns the recipients of this service and of its neighbours.
     pub fn all(places: &Places) -> Vec<Self> {
+        let senders: Arc<[Sender]> = places.senders.as_slice().into();
         let recipient = |name: String, check: &String, role| Self {
             name,
             check: check.clone(),
             owner: places.owner(check),
             role,
             since: places.config.reconcile.since.get(check).copied(),
+            senders: Arc::clone(&senders),
         };
         let consumers = places.receivers.iter().map(|receiver| {
             let role = RecipientRole::Consumer(Box::new(receiver.clone()), key_bindings(receiver));

@@ -10,6 +10,8 @@
 //! 3. Search by event id, in case the service computes its keys in code. This needs an index, except for a handler
 //!    with so few markers that all can be read (a *small table*).
 //!
+//! A record that rests on the event's id alone does not count if another outbox has sent that id too (`shared_ids.rs`).
+//!
 //! `recipient.receiver()` is `Some` for a consumer of a queue, and `None` for a push handler. A recipient is
 //! *foreign* if the user's service writes its records. A [`Sender`] is an outbox.
 
@@ -20,6 +22,7 @@ use std::sync::Arc;
 use consign_config::parts;
 use consign_core::effect::HandlerReceipt;
 use consign_core::event::{Event, EventId};
+use consign_core::operation::{outbox_hash, outbox_part};
 use consign_core::ports::{InboxStore, StoreError};
 use consign_core::verification::Declared;
 pub(crate) use consign_core::verification::Record;
@@ -31,6 +34,7 @@ use consign_store::walk::{Position, Rows, TableWalk};
 use tokio::sync::OnceCell;
 
 pub(crate) use super::recipient::{Expectation, Recipient};
+use super::shared_ids::find_in_other_outboxes;
 use crate::places::{self, Receiver, Sender, outbox_header, query_within};
 use crate::trace::judge::{ConsumerState, state_of};
 
@@ -302,6 +306,7 @@ impl Records {
                 record: Record::Unmatchable,
                 has_marker_without_id: false,
                 has_marker_of_sibling: false,
+                has_marker_of_own_outbox: false,
                 receipt_key: None,
             })
             .collect();
@@ -322,6 +327,8 @@ impl Records {
             }
             if !recipient.is_foreign() {
                 find_deliveries(receiver, sender, not_found_yet(&mut searches)).await?;
+            } else if receiver.consumer.consumer.key().names().any(|name| name == "event_id") {
+                self.doubt_shared_keys(sender, &mut searches).await;
             }
         } else {
             // A handler deduplicates by the id of the push, or by the consumer's key.
@@ -339,8 +346,8 @@ impl Records {
             self.find_keys(not_found_yet(&mut searches), other_key).await?;
         }
 
-        self.find_event_ids(not_found_yet(&mut searches), |id| Some(id.to_owned())).await?;
-        self.find_event_ids(not_found_yet(&mut searches), |id| recipient.derived_id(id)).await?;
+        self.find_event_ids(sender, not_found_yet(&mut searches), |id| Some(id.to_owned())).await?;
+        self.find_event_ids(sender, not_found_yet(&mut searches), |id| recipient.derived_id(id)).await?;
         Ok(searches
             .into_iter()
             .map(|RecordSearch { record, receipt_key, .. }| Found { record, receipt_key })
@@ -374,6 +381,21 @@ impl Records {
         Ok(())
     }
 
+    /// Withdraws the proof of each event whose key is made from its id, and is also the key of another outbox's event.
+    async fn doubt_shared_keys(&self, sender: &Sender, searches: &mut [RecordSearch<'_>]) {
+        let proved: Vec<_> = (searches.iter_mut())
+            .filter(|search| search.record == Record::Applied && !search.has_marker_of_own_outbox)
+            .collect();
+        let ids: Vec<&str> = proved.iter().map(|search| search.event.id.as_str()).collect();
+        let others = find_in_other_outboxes(&self.recipient, sender, &ids).await;
+        for search in proved {
+            let keys = others.get(search.event.id.as_str());
+            if keys.is_some_and(|keys| keys.contains(&self.recipient.key(sender, search.event))) {
+                search.record = Record::Unmatchable;
+            }
+        }
+    }
+
     /// Adds the handler's receipts to the searches. Also updates the `message_id` of the pushes that were sent under a new
     /// idempotency key, as a corrected event is, and returns only those searches.
     async fn read_answers<'s, 'e>(
@@ -404,9 +426,10 @@ impl Records {
     }
 
     /// Searches the records by event id, if that is possible. `stored_as` converts a message id to the id to search
-    /// for.
+    /// for. If several outboxes have sent the id, there must be a record for each.
     async fn find_event_ids(
         &self,
+        sender: &Sender,
         searches: Vec<&mut RecordSearch<'_>>,
         stored_as: impl Fn(&str) -> Option<String>,
     ) -> anyhow::Result<()> {
@@ -415,8 +438,19 @@ impl Records {
             searches.filter_map(|search| Some((stored_as(&search.message_id)?, search))).unzip();
         let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
         let keys = self.keys_of_event_ids(&ids).await?;
-        for (search, _) in searches.into_iter().zip(keys).filter(|(_, key)| key.is_some()) {
-            search.record = Record::AppliedUnderOtherKey;
+        let found: Vec<_> =
+            (ids.into_iter().zip(searches).zip(keys)).filter_map(|(found, key)| key.map(|_| found)).collect();
+
+        let event_ids: Vec<&str> = found.iter().map(|(_, search)| search.event.id.as_str()).collect();
+        let others = find_in_other_outboxes(&self.recipient, sender, &event_ids).await;
+        let records = match self.by_event_id.as_ref().filter(|_| !others.is_empty()) {
+            Some(lookup) => lookup.count(&found.iter().map(|(id, _)| *id).collect::<Vec<_>>()).await?,
+            None => vec![1; found.len()],
+        };
+        for ((_, search), records) in found.into_iter().zip(records) {
+            if others.get(search.event.id.as_str()).is_none_or(|others| records > others.len()) {
+                search.record = Record::AppliedUnderOtherKey;
+            }
         }
         Ok(())
     }
@@ -457,6 +491,8 @@ struct RecordSearch<'e> {
     has_marker_without_id: bool,
     /// Whether the key has the marker of another outbox's event, which may have the same id.
     has_marker_of_sibling: bool,
+    /// Whether the key has a marker that names this event's outbox.
+    has_marker_of_own_outbox: bool,
     receipt_key: Option<String>,
 }
 
@@ -509,6 +545,8 @@ async fn find_conflicts(
     for ((operation, search), marker) in repeated.into_iter().zip(markers) {
         let Some(marker) = marker else { continue };
         search.has_marker_of_sibling = sender.is_marker_of_sibling(&marker);
+        search.has_marker_of_own_outbox =
+            marker.fingerprint.as_deref().and_then(outbox_part) == Some(&outbox_hash(&sender.outbox.name));
         if search.has_marker_of_sibling
             || may_differ(search) && matches!(operation.same_as(&marker), Ok(false))
         {

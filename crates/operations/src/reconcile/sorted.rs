@@ -109,13 +109,17 @@ impl Sorted {
         if self.key() == Some(key) { self.next().await } else { Ok(None) }
     }
 
-    /// Skips the entries before `key`, and returns whether the next one has this key.
-    pub async fn skip_to(&mut self, key: &str) -> io::Result<bool> {
+    /// Skips the entries up to and including those with `key`, and returns the number of the latter.
+    pub async fn count(&mut self, key: &str) -> io::Result<usize> {
         consume_budget().await;
         while self.key().is_some_and(|next| next < key) {
             self.next().await?;
         }
-        Ok(self.key() == Some(key))
+        let mut entries = 0;
+        while self.next_of(key).await?.is_some() {
+            entries += 1;
+        }
+        Ok(entries)
     }
 
     fn key(&self) -> Option<&str> {

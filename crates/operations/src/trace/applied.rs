@@ -48,7 +48,8 @@ impl TracedTable {
             }
             Ok(Ok(Record::Unmatchable)) => {
                 let text = format!(
-                    "{table} cannot be searched, because the event lacks a value of the consumer's `key`"
+                    "{table} cannot be searched, because the event lacks a value of the consumer's `key`, or shares \
+                     its id with an event of another outbox"
                 );
                 lines.fact(here, Evidence::Unknown, None, text);
             }

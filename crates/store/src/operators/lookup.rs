@@ -164,6 +164,20 @@ impl KeyLookup {
         Ok(found)
     }
 
+    /// Returns the number of rows with each key, in order.
+    pub async fn count(&self, keys: &[&str]) -> Result<Vec<usize>, StoreError> {
+        let values: Vec<Bind<'_>> = keys.iter().flat_map(|key| self.key_type.values(key)).flatten().collect();
+        let mut counts: HashMap<Vec<u8>, usize> = HashMap::new();
+        if !values.is_empty() {
+            for row in self.fetch(query(&self.by_keys).list("keys", values)).await? {
+                let key: Vec<u8> = row.get(0).map_err(|error| self.database.classify_sql(&error))?;
+                *counts.entry(self.key_type.normalize(&key)).or_default() += 1;
+            }
+        }
+        let count = |key: &&str| counts.get(&self.key_type.normalize(key.as_bytes())).copied().unwrap_or(0);
+        Ok(keys.iter().map(count).collect())
+    }
+
     async fn fetch(&self, select: Query) -> Result<Vec<Row>, StoreError> {
         let select = select.set("consumer", &self.only);
         self.database.read(|session| async { Ok(select.fetch_all(session).await?) }.boxed()).await

@@ -27,6 +27,7 @@ mod push_records;
 mod receipts;
 mod reprocessed;
 mod retention;
+mod shared_ids;
 mod unparsable;
 mod upgrade;
 
