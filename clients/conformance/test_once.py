@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 from sqlalchemy import text
 
+from projects import ROOT
 from service import NOTHING, ONCE, Order, Service
 
 pytestmark = pytest.mark.servers
@@ -24,6 +25,20 @@ def test_work_runs_once(service: Service) -> None:
     assert [once(service, order) for _ in range(2)] == [RAN, DUPLICATE]
     assert service.stored(order) == ONCE
     assert service.markers(order.key) == [(service.name, None, None)]
+
+
+@pytest.mark.full
+def test_records_that_the_java_guide_carries_over_are_duplicates(service: Service) -> None:
+    order = Order()
+    recipe = (ROOT / "docs/guides/java.md").read_text().split("### Carry existing")[1].split("```")[1]
+    recipe = recipe.removeprefix("sql").replace("'app'", f"'{service.name}'").replace(":", r"\:")
+    records = f"(SELECT '{order.key}' AS order_id) AS processed_event"
+    service.database.execute(
+        recipe.replace("processed_event", records).replace("consumed_", f"{service.prefix}consumed_")
+    )
+
+    for arguments in ({}, {"id": "e-1", "values": {"amount": 5}}):
+        assert once(service, order, key=f"order:{order.key}:paid", **arguments) == DUPLICATE
 
 
 @pytest.mark.parametrize("join", [False, True])

@@ -28,6 +28,7 @@ use crate::value::{Value, ValueType};
 mod binding;
 mod comparison;
 mod format;
+mod former_key;
 mod guard;
 mod handling;
 mod key;
@@ -38,6 +39,7 @@ pub use comparison::{
     ComparedBinding, DeclaredComparison, EarlierDeclared, InvalidComparison, InvalidHistory, check_history,
 };
 pub use format::MessageFormat;
+pub use former_key::FormerKey;
 pub use guard::{DeclaredGuard, DeclaredRule, GuardRefusal, InvalidGuard, VersionSource};
 pub use handling::{Handling, PUSH_ROUTE_PREFIX, PUSHED_HEADER, push_id};
 pub use key::{InvalidKey, KeyRefusal, KeyTemplate};
@@ -94,6 +96,8 @@ pub enum Refusal {
 pub struct DeclaredConsumer {
     name: Arc<str>,
     key: KeyTemplate,
+    /// See [`Self::with_former_keys`].
+    former_keys: Vec<String>,
     bindings: Bindings,
     comparison: DeclaredComparison,
     comparison_version: u32,
@@ -121,6 +125,7 @@ pub struct DeclaredChange {
     skipped: bool,
     /// The outbox event to append, if the consumer pushes its messages over HTTP.
     pushed: Option<Box<NewEvent>>,
+    former_keys: Vec<FormerKey>,
 }
 
 impl DeclaredConsumer {
@@ -140,6 +145,7 @@ impl DeclaredConsumer {
             Ok(Self {
                 name: name.into(),
                 key,
+                former_keys: Vec::new(),
                 bindings,
                 comparison,
                 comparison_version: 1,
@@ -333,8 +339,8 @@ impl DeclaredConsumer {
     }
 
     /// Parses a message into its operation and the business change that applies it.
-    pub fn operation(&self, message: &Message) -> Result<(Operation, DeclaredChange), Refusal> {
-        let message = &*self.decode(message)?;
+    pub fn operation(&self, received: &Message) -> Result<(Operation, DeclaredChange), Refusal> {
+        let message = &*self.decode(received)?;
         if let Some(on_tombstone) = self.on_tombstone.as_ref().filter(|_| message.is_tombstone()) {
             return self.tombstone_operation(on_tombstone, message);
         }
@@ -385,10 +391,9 @@ impl DeclaredConsumer {
             Handling::Statements | Handling::External => None,
         };
 
-        Ok((
-            operation,
-            DeclaredChange { consumer: Arc::clone(&self.name), statements, values, skipped, pushed },
-        ))
+        let consumer = Arc::clone(&self.name);
+        let former_keys = self.former_keys_of(received, message);
+        Ok((operation, DeclaredChange { consumer, statements, values, skipped, pushed, former_keys }))
     }
 
     /// Returns whether different events of two outboxes can get the same key.
@@ -445,6 +450,7 @@ impl DeclaredConsumer {
             skipped: statements.is_empty(),
             statements,
             pushed: None,
+            former_keys: Vec::new(),
         };
         Ok((operation, change))
     }
@@ -462,6 +468,10 @@ impl DeclaredConsumer {
 }
 
 impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
+    fn former_keys(&self) -> &[FormerKey] {
+        &self.former_keys
+    }
+
     async fn apply(&self, tx: &mut Tx, _: &Operation, _: &Message) -> Result<(), HandlerError> {
         for (index, (statement, values)) in self.steps().enumerate() {
             let rows = tx.execute(statement.sql(), values).await;

@@ -19,6 +19,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::declared::FormerKey;
 use crate::delivery::{AckPermit, Delivery, Message, Receipt, ReceiptLost};
 use crate::event::REPROCESSED_HEADER;
 use crate::operation::Operation;
@@ -199,6 +200,12 @@ pub trait Handler<Tx>: Send + Sync {
         operation: &Operation,
         message: &Message,
     ) -> impl Future<Output = Result<(), HandlerError>> + Send;
+
+    /// Returns the keys under which an earlier config may have applied the message.
+    #[doc(hidden)]
+    fn former_keys(&self) -> &[FormerKey] {
+        &[]
+    }
 
     /// Applies several operations in one transaction. An override must have the same effect as calling
     /// [`Handler::apply`] for each operation in order.

@@ -1,13 +1,15 @@
 //! Notices the changes to a config that endanger events.
 //!
-//! - `history` remembers the name and the key of each queue's consumers. Markers are found by both, so after a change to
-//!   either, a consumer no longer recognizes the events that it has applied.
+//! - `identity` has what a consumer finds its records by: its name, its key and their place. After a change to any of
+//!   these, it may not recognize the events that it has applied.
+//! - `history` remembers the identity of each consumer.
 //! - `handler_moves` finds the push handlers that have moved behind a queue or away from it, with the same result.
 //! - `left_pushes` finds the pushes of a consumer that no longer has `push_to`, whose markers prove no effect.
 //! - `outbox_names` remembers the name of each outbox, on which the ids of its direct pushes depend.
 //! - `crossing` tells a replay or a repair which events those are.
 //! - `routes` finds a route that takes an event type from a queue.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use consign_config::parts::Store;
@@ -28,25 +30,30 @@ use crate::reconcile::continuous::queue::QueueReader;
 pub mod crossing;
 mod handler_moves;
 mod history;
+mod identity;
 pub mod left_pushes;
 mod outbox_names;
 pub mod routes;
 
-use history::{ChangeHistory, ConsumerIdentity, IdentityChange};
+use history::ChangeHistory;
+use identity::{ConsumerIdentity, IdentityChange};
 
 /// A running consumer retries at least once a minute, so messages that are overdue for this long have none.
 const ABANDONED_AFTER: Duration = Duration::from_mins(5);
 
-/// Stores the names and keys of the config's consumers. Call it before they write a marker.
+/// Stores the identities of the config's consumers. Call it before they write a marker.
 ///
-/// A process that does not run the consumers may have an outdated config, so it stores only the external ones.
+/// A process may have an outdated config for the parts that it does not run, so it leaves out their consumers.
 pub async fn record_consumers(
     config: &Config,
     inbox: &Inbox,
     runs_consumers: bool,
+    runs_relays: bool,
 ) -> Result<(), StoreError> {
     let consumers = ConsumerIdentity::of_consumers(config);
-    let is_recorded = |consumer: &ConsumerIdentity| runs_consumers || consumer.is_external();
+    let is_recorded = |consumer: &ConsumerIdentity| {
+        if consumer.is_direct() { runs_relays } else { runs_consumers || !consumer.is_own() }
+    };
     if !consumers.iter().any(is_recorded) {
         return Ok(());
     }
@@ -87,13 +94,26 @@ pub(crate) async fn find_predecessor(
     Ok(history.predecessor_of(identity, &consumers).cloned())
 }
 
-/// Returns the unconfirmed changes with which the config's own consumers would start. They must not start then.
-pub async fn changes_before_start(config: &Config, inbox: &Inbox) -> Result<Vec<Finding>, StoreError> {
+/// What the history means for the start of a config's own consumers.
+pub struct ConsumerStart {
+    /// The consumers must not start unless this is empty.
+    pub unconfirmed: Vec<Finding>,
+    /// The config's consumers, which also recognize the markers of their former keys.
+    pub consumers: Vec<ConsumerConfig>,
+}
+
+pub async fn prepare_start(config: &Config, inbox: &Inbox) -> Result<ConsumerStart, StoreError> {
     let (history, now) = ChangeHistory::as_configured(config, inbox).await?;
-    let own = history.new_unconfirmed(now).filter(|change| !change.after.is_external());
-    let mut findings: Vec<Finding> = own.map(change_finding).collect();
-    findings.dedup();
-    Ok(findings)
+    let own = history.new_unconfirmed(now).filter(|change| change.concerns_own_markers());
+    let mut unconfirmed: Vec<Finding> = own.map(change_finding).collect();
+    unconfirmed.dedup();
+
+    let mut consumers = config.consumers.clone();
+    for ConsumerConfig { consumer, .. } in &mut consumers {
+        let former_keys = history.former_keys(config, consumer.name());
+        *consumer = Arc::new(consumer.as_ref().clone().with_former_keys(former_keys));
+    }
+    Ok(ConsumerStart { unconfirmed, consumers })
 }
 
 /// Confirms a consumer's changes, whether or not it has started with them, and returns their descriptions.
@@ -135,33 +155,33 @@ pub async fn confirm_changes(
 /// Reports the unconfirmed changes of the config's consumers, and parked messages that no consumer retries. A change
 /// counts even if no process runs with it yet.
 pub async fn consumer_changes(config: &Config, inbox: &Inbox) -> Result<Vec<Finding>, StoreError> {
-    if !config.consumes() {
+    let consumers = ConsumerIdentity::of_consumers(config);
+    if consumers.is_empty() {
         return Ok(Vec::new());
     }
     let (history, _) = ChangeHistory::as_configured(config, inbox).await?;
-    let open = history.changes.iter().filter(|it| !it.is_confirmed && it.after.find_in(config).is_some());
+    let is_configured = |change: &IdentityChange| consumers.iter().any(|it| it.has_name_of(&change.after));
+    let open = history.changes.iter().filter(|change| !change.is_confirmed && is_configured(change));
     let mut findings: Vec<Finding> = open.map(change_finding).collect();
     // A consumer has one change for each queue that it has read with the earlier key.
     findings.dedup();
-    findings.extend(Box::pin(left_queue_findings(config, &history)).await);
-    findings.extend(find_abandoned(config, inbox, &history).await?.iter().map(abandoned_finding));
+    if config.consumes() {
+        findings.extend(Box::pin(left_queue_findings(config, &history)).await);
+        findings.extend(find_abandoned(config, inbox, &history).await?.iter().map(abandoned_finding));
+    }
     Ok(findings)
 }
 
 fn change_finding(change: &IdentityChange) -> Finding {
-    let IdentityChange { before, after, .. } = change;
-    let undo = if before.name == after.name {
-        "restore the earlier key".to_owned()
-    } else {
-        format!("add former_name = {:?} to the consumer", before.name)
-    };
+    let name = &change.after.name;
     Finding::warning(
         "consumer-changed",
-        &after.name,
-        format!("{change}, so it applies an earlier event a second time if that event arrives again"),
+        name,
+        format!("{change}, so it may apply a duplicate of an earlier event"),
         format!(
-            "{undo}; or, if the change is intended, run `consign confirm {}`",
-            shell_option("--consumer", &after.name)
+            "{}; if the change is intended, run `consign confirm {}`",
+            change.remedy(),
+            shell_option("--consumer", name)
         ),
     )
 }

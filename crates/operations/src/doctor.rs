@@ -44,8 +44,8 @@ async fn consumer_findings(config: &Config, store: &Store) -> anyhow::Result<Vec
             future_cutoff_findings(&store.home, &config.marker_names()).await,
         )?);
     }
+    findings.extend(ignore_reported_errors(consumer_changes(config, &store.inbox(config)?).await)?);
     if config.consumes() {
-        findings.extend(ignore_reported_errors(consumer_changes(config, &store.inbox(config)?).await)?);
         for found in [diverted_applied_types(config, store).await, left_push_findings(config, store).await] {
             findings.extend(match found {
                 Ok(found) => found,

@@ -1,7 +1,7 @@
-//! `consign confirm`: allows a consumer to run with a new name or key, or without its earlier `push_to`.
+//! `consign confirm`: allows a consumer to run with a new name, key or place of its records, or without its earlier `push_to`.
 //!
-//! Markers are stored by consumer name and business key. After a change of either, the consumer would apply an old
-//! event again, so it does not start until an operator confirms that the change is intended.
+//! After such a change, the consumer could apply a duplicate of an old event. It therefore does not start, or if consign does
+//! not run it, causes a warning, until an operator confirms that the change is intended.
 
 use consign_config::{ConfigArguments, parts};
 use consign_operations::changes::confirm_changes;
@@ -13,8 +13,8 @@ use crate::actor::ActorArguments;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign confirm --consumer points --note TICKET-812\n\nRun this command with the \
-         new config, before you deploy it: a consumer does not start with a new name or key until then. The consumer still does not \
-         recognize the events from before the change, so their replay still needs --force.\n\nIf the consumer no longer \
+         new config, before you deploy it: a consumer does not start with a new name, key or marker table until then. The \
+         consumer may still not recognize every event from before the change, so their replay still needs --force.\n\nIf the consumer no longer \
          has push_to, this command discards its pushes that have not succeeded, and deletes their markers, so that a replay \
          takes effect. It names the pushes that the handler may have applied, and leaves those to you."
 )]
@@ -38,11 +38,10 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     let mut consumer = arguments.consumer;
     config.use_stored_names([&mut consumer]);
-    let names: Vec<&str> = config.consumers.iter().map(|it| it.consumer.name()).collect();
+    let mut names: Vec<&str> = config.consumers.iter().map(|it| it.consumer.name()).collect();
+    names.extend(config.direct_consumers().map(|(name, _)| name));
     if !names.contains(&consumer.as_str()) {
-        output::print_error(format_args!(
-            "--consumer must be one of the consumers that read a queue: {names:?}"
-        ));
+        output::print_error(format_args!("--consumer must be one of the config's consumers: {names:?}"));
         return Ok(Exit::Usage);
     }
     let store = parts::open_store(&config).await?;

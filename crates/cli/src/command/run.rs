@@ -20,7 +20,7 @@ mod relays;
 mod shared_tasks;
 mod transactions;
 mod until_idle;
-mod worker;
+pub(super) mod worker;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -196,18 +196,20 @@ async fn run_parts(
     let Some(opened) = Box::pin(opening).await? else {
         return Ok(Exit::Fine);
     };
-    if role.consumes() && config.consumes() {
+    let config = &if role.consumes() && config.consumes() {
         // The tasks below start together, and could take every connection that the server admits.
         let mut shutdown = controls.shutdown.clone();
         let prepare = async {
             keep_handler_connection(&opened.store.home).await;
-            changes::refuse_unconfirmed(config, &opened.store).await
+            changes::admit_consumers(config, &opened.store).await
         };
         tokio::select! {
-            prepared = Box::pin(prepare) => prepared?,
+            admitted = Box::pin(prepare) => Arc::new(admitted?),
             () = shutdown.requested() => return Ok(Exit::Fine),
         }
-    }
+    } else {
+        Arc::clone(config)
+    };
 
     let broker = if role.relays() {
         Box::pin(Broker::open(config, clock)).await?

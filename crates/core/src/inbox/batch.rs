@@ -15,7 +15,7 @@ use crate::inbox::transaction::{self, Halt, classify};
 use crate::inbox::{
     FailureOrigin, Handler, InboxFailure, ProcessError, Processed, Success, Work, is_reprocessed,
 };
-use crate::operation::StoredMarker;
+use crate::operation::{Operation, StoredMarker};
 use crate::ports::{InboxStore, StoreError};
 use crate::safeguard::Safeguard;
 
@@ -94,6 +94,14 @@ fn split(mut group: OperationGroup, places: &[usize], queue: &mut VecDeque<Opera
     queue.push_front(OperationGroup { tries: 0, ..group });
 }
 
+fn halt_for_read(operations: usize, error: StoreError) -> Halt {
+    if matches!(error, StoreError::Unavailable(_)) {
+        Halt::NotBegun(error)
+    } else {
+        transaction::halt_for_error(operations, None, classify(error))
+    }
+}
+
 struct InboxBatch<'a, S, H> {
     store: &'a S,
     work: &'a [Work<'a, H>],
@@ -144,6 +152,9 @@ where
         mut group: OperationGroup,
         queue: &mut VecDeque<OperationGroup>,
     ) -> Result<(), InboxFailure> {
+        if let Err(halt) = self.read_former_markers(&mut group).await {
+            return self.handle_halt(halt, group, queue);
+        }
         if group.read_markers && !group.members.is_empty() {
             let halt = self.read_markers(&mut group).await;
             if let Err(halt) = halt {
@@ -176,17 +187,38 @@ where
         }
     }
 
+    /// Removes the operations that were applied under a former key from the group. An operator has decided about a
+    /// reprocessed conflict, so that one stays.
+    async fn read_former_markers(&mut self, group: &mut OperationGroup) -> Result<(), Halt> {
+        let mut lookups = Vec::new();
+        for &index in &group.members {
+            let Work { operation, message, handler } = self.work[index];
+            let former_keys = handler.former_keys().iter().filter(|former| former.key != operation.key);
+            for former in former_keys.filter(|_| !is_reprocessed(message)) {
+                lookups.push((index, former, Operation { key: former.key.clone(), ..operation.clone() }));
+            }
+        }
+        if lookups.is_empty() {
+            return Ok(());
+        }
+
+        let operations: Vec<_> = lookups.iter().map(|(_, _, operation)| operation).collect();
+        let markers = self.store.markers(&operations).await;
+        let markers = markers.map_err(|error| halt_for_read(group.members.len(), error))?;
+        for ((index, former, operation), marker) in lookups.iter().zip(markers) {
+            if marker.is_some_and(|marker| former.is_applied(operation, &marker)) {
+                self.results[*index] = Some(Ok(Processed::Duplicate.into()));
+            }
+        }
+        group.members.retain(|&index| self.results[index].is_none());
+        Ok(())
+    }
+
     /// Reads the markers, and removes duplicates and conflicts from the group.
     async fn read_markers(&mut self, group: &mut OperationGroup) -> Result<(), Halt> {
         let operations: Vec<_> = group.members.iter().map(|&index| self.work[index].operation).collect();
         let markers = self.store.markers(&operations).await;
-        let markers = markers.map_err(|error| {
-            if matches!(error, StoreError::Unavailable(_)) {
-                Halt::NotBegun(error)
-            } else {
-                transaction::halt_for_error(operations.len(), None, classify(error))
-            }
-        })?;
+        let markers = markers.map_err(|error| halt_for_read(operations.len(), error))?;
 
         let mut to_apply = Vec::with_capacity(group.members.len());
         for (&index, marker) in group.members.iter().zip(markers) {

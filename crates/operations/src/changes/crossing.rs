@@ -1,5 +1,5 @@
-//! Finds the events that *cross* a change: they were written before a consumer changed its name or key, and would reach
-//! it again afterwards. The consumer would not find their markers. The same holds for a push handler that has
+//! Finds the events that *cross* a change: they were written before a consumer changed its identity, and would reach
+//! it again afterwards. The consumer may not find their records. The same holds for a push handler that has
 //! moved to or from a queue, or whose outbox was renamed ([`HandlerMoves`]), because its pushes then have other ids.
 //!
 //! A replay of such an event could apply it twice, so [`ConsumerChanges::check_replay`] objects to it.
@@ -16,7 +16,8 @@ use consign_socket::lookup;
 use consign_store::{Inbox, Outbox};
 
 use super::handler_moves::HandlerMoves;
-use super::history::{ChangeHistory, IdentityChange, QueueIdentity};
+use super::history::ChangeHistory;
+use super::identity::{IdentityChange, QueueIdentity};
 use super::may_predate;
 use crate::places::{self, Receiver, load_other_services, query_within};
 use crate::reach::{reaches_consumer, tag_of};
@@ -37,7 +38,7 @@ struct KnownChange {
     change: IdentityChange,
     /// The time since the change.
     age: Duration,
-    /// `None` if the consumer belongs to another config that uses this service's database.
+    /// `None` if the consumer has no queue, or belongs to another config that uses this service's database.
     receiver: Option<Receiver>,
 }
 
@@ -146,6 +147,11 @@ impl ConsumerChanges {
     ) -> Option<String> {
         let is_crossed = |KnownChange { change, receiver, .. }: &&KnownChange| {
             let is_reached = match receiver {
+                _ if event.pushed_by().is_some() => {
+                    event.pushed_by() == Some(&change.before.name) && change.concerns_stored_pushes()
+                }
+                None if change.after.is_direct() => direct_consumer(producer, outbox, event)
+                    .is_some_and(|name| change.after.is_named(producer, name)),
                 Some(to) => {
                     only.is_none_or(|name| name == to.name)
                         && reaches_consumer(producer, outbox, event, to) != Reach::Misses
@@ -160,6 +166,10 @@ impl ConsumerChanges {
         };
         self.changes.iter().find(is_crossed).map(|known| known.change.to_string())
     }
+}
+
+fn direct_consumer<'c>(config: &'c Config, outbox: &str, event: &Event) -> Option<&'c str> {
+    config.direct_consumer(config.routes.resolve_from(outbox, event).ok()?.destination.as_str())
 }
 
 /// Returns whether the event's route may lead to `queue`. Only the producer's config is used, because that of the

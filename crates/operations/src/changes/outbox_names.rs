@@ -70,7 +70,7 @@ fn by_address(config: &Config) -> impl Iterator<Item = (String, &OutboxConfig)> 
 }
 
 /// Identifies an outbox without its name: by its table, and by its database unless that is the one of `[store]`.
-fn address(outbox: &OutboxConfig) -> String {
+pub(super) fn address(outbox: &OutboxConfig) -> String {
     let table = &outbox.table;
     match &outbox.database {
         None => table.clone(),

@@ -1,7 +1,7 @@
 //! Refuses a consumer whose change is not confirmed, records the others, and logs the config changes that
 //! endanger events.
 //!
-//! A consumer with a new name or business key no longer finds its old markers, so it could apply an event twice. A
+//! A consumer with a new name, business key or marker table may not find its old markers, and apply an event twice. A
 //! changed route can divert events from a consumer that needs them. The crate `operations` detects both.
 //!
 //! Relays also record the names of their outboxes, so that a replay can notice a rename.
@@ -18,7 +18,7 @@ use consign_core::ports::StoreError;
 use consign_operations::changes::left_pushes::{EarlierPushes, earlier_pushes, left_push_findings};
 use consign_operations::changes::routes::{diverted_applied_types, diverted_declared_types};
 use consign_operations::changes::{
-    changes_before_start, consumer_changes, record_consumers, record_outboxes,
+    ConsumerStart, consumer_changes, prepare_start, record_consumers, record_outboxes,
 };
 use consign_store::Inbox;
 use tokio::sync::oneshot;
@@ -34,25 +34,27 @@ const RECORD_WAIT: Duration = Duration::from_secs(15);
 const OUTBOX_WAIT: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Fails with a usage error if a consumer would start with a new name or key that no operator has confirmed, or would
-/// leave pushes behind. Waits for an unavailable database.
-pub(super) async fn refuse_unconfirmed(config: &Config, store: &Store) -> anyhow::Result<()> {
+/// Returns the config with which the consumers start. Fails with a usage error if one has a change that no operator has
+/// confirmed, or would leave pushes behind. Waits for an unavailable database.
+pub(super) async fn admit_consumers(config: &Config, store: &Store) -> anyhow::Result<Config> {
     let inbox = store.inbox(config)?;
-    let read =
-        async || Ok((changes_before_start(config, &inbox).await?, earlier_pushes(config, &inbox).await?));
-    let (mut changes, earlier) = loop {
+    let read = async || Ok((prepare_start(config, &inbox).await?, earlier_pushes(config, &inbox).await?));
+    let (ConsumerStart { unconfirmed: mut changes, consumers }, earlier) = loop {
         match read().await {
             Ok(found) => break found,
             Err(error) if is_temporary(&error) => tokio::time::sleep(RETRY_DELAY).await,
             // `check_consumers` logs this error, and `status` shows it.
-            Err(_) => break (Vec::new(), EarlierPushes::Unknown),
+            Err(_) => {
+                let start = ConsumerStart { unconfirmed: Vec::new(), consumers: config.consumers.clone() };
+                break (start, EarlierPushes::Unknown);
+            }
         }
     };
     changes.extend(find_left_pushes(config, store, earlier).await?);
 
     let lines: Vec<String> =
         changes.iter().map(|change| format!("{}: {}", change.text, change.fix)).collect();
-    if lines.is_empty() { Ok(()) } else { Err(usage(lines.join("\n"))) }
+    if lines.is_empty() { Ok(Config { consumers, ..config.clone() }) } else { Err(usage(lines.join("\n"))) }
 }
 
 /// Searches the outbox, and insists on an answer if a consumer may have pushed before this start.
@@ -131,7 +133,7 @@ async fn check_consumers(
 ) {
     loop {
         let recording = async {
-            record_consumers(&config, &inbox, role.consumes()).await?;
+            record_consumers(&config, &inbox, role.consumes(), role.relays()).await?;
             if role.relays() { record_outboxes(&config, inbox.database()).await } else { Ok(()) }
         };
         match recording.await {

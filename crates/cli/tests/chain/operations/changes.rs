@@ -1,6 +1,8 @@
 //! The warnings about a changed config. `procedures` follows the page "Change a running system".
 
+mod former_keys;
 mod handler_moves;
+mod identity;
 mod procedures;
 
 use crate::harness::child::drain;

@@ -123,12 +123,13 @@ async fn a_confirmed_key_change_still_stops_a_replay() {
     shell(&shop, confirm);
 
     pay(&shop, 2).await;
-    let _program = start(&shop).await;
+    let program = start(&shop).await;
     assert_eq!(warnings(&shop), NONE);
     assert!(format!("{:?}", shop.audit_log().await).contains("change_confirm"));
     run_command(&["replay", "--since", "1h"], &shop.config).assert_rejected(2, &["changed its key"]);
     run_command(&["replay", "--id", "e-1", "--force"], &shop.config).assert_stderr(0, &["changed its key"]);
-    shop.until(WAIT_LIMIT, POINTS, 30).await;
+    program.until_deliveries_at_least("duplicate", 1).await;
+    assert_eq!(shop.points(7).await, 20);
 }
 
 #[tokio::test(flavor = "multi_thread")]
