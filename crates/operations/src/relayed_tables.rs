@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use crate::taken_types;
 use entry::Entry;
 pub(crate) use worker::lacks_worker;
-pub use worker::{OutboxUser, reserve_outbox};
+pub use worker::{OutboxUser, find_outbox_user, reserve_outbox};
 
 /// One table, and where its events go. Stored as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

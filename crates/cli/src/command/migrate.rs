@@ -21,6 +21,7 @@ use consign_operations::schema_layout::{unmoved_tables_note, unread_outbox_findi
 use consign_store::{Migration, Rebuilds};
 
 use super::doctor;
+use super::run::worker::refuse_foreign_outbox;
 
 mod script;
 
@@ -92,6 +93,10 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         }
         output::print(triggers)?;
         return report_failures(&config, failures);
+    }
+
+    if failures.is_empty() {
+        Box::pin(refuse_foreign_outbox(&config, &store)).await?;
     }
 
     let mut rebuilding = false;

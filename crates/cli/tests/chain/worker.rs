@@ -398,3 +398,23 @@ async fn the_dashboard_says_that_no_worker_is_running_instead_of_promising_a_ret
         "{reconcile}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_workers_migration_refuses_the_outbox_of_a_relay_and_changes_nothing() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let other = write_config(&deployment, TO_QUEUE);
+    set_up(&other);
+    deployment.insert_event("e-1", "OrderPaid", "{}").await;
+    run_command(&["run", "--until-idle", "--timeout", "2m"], &other).assert_success();
+    let (config, _handler) = inbox_config(&deployment, "shop").await;
+    let objects = "SELECT COUNT(*) FROM sqlite_master";
+    let before = deployment.number(objects).await;
+    let migrate = |flags: &[&str]| {
+        run_with_variables(&[&["migrate"], flags].concat(), &config, &[("CONSIGN_OWN_OUTBOX_ONLY", "1")])
+    };
+
+    migrate(&[]).assert_stderr(2, &["cannot use the outbox", "queue.db"]);
+
+    assert_eq!(deployment.number(objects).await, before);
+    migrate(&["--print"]).assert_success();
+}

@@ -11,6 +11,7 @@ use consign_store::outbox::queries::relays::{RelayActivity, relay_activity};
 
 use super::entry::{Entry, unknown_record};
 use super::{RelayedTable, sole_inbox};
+use crate::changes::unless_missing;
 use crate::taken_types::TakenTypes;
 
 /// Who uses an outbox that a worker wants.
@@ -35,12 +36,8 @@ pub async fn reserve_outbox(
     loop {
         let stored = VersionedEntry::read(home, EntrySubject::Destinations).await?;
         let before = Entry::parse(stored.text.as_deref()).ok();
-        let recorded = before.as_ref().map_or_else(|| Some(unknown_record()), |it| it.get(&own.table));
 
-        let user = match recorded {
-            Some(record) => (!record.has_same_inbox(own)).then_some(OutboxUser::Recorded(record.targets)),
-            None => find_user_elsewhere(outbox, own).await?,
-        };
+        let user = find_user(outbox, own, before.as_ref()).await?;
         if user.is_some() && !take_over {
             // The user that was found may be a worker of this inbox that has started since the read.
             if VersionedEntry::read(home, EntrySubject::Destinations).await?.text == stored.text {
@@ -54,6 +51,25 @@ pub async fn reserve_outbox(
         if before.as_ref() == Some(&after) || stored.replace(home, &after.to_text(), None).await? {
             return Ok(user);
         }
+    }
+}
+
+/// Returns the user for which [`reserve_outbox`] would refuse the outbox. It stores nothing, and needs no table.
+pub async fn find_outbox_user(outbox: &Outbox, own: &RelayedTable) -> Result<Option<OutboxUser>, StoreError> {
+    let stored = VersionedEntry::read(outbox.database(), EntrySubject::Destinations).await;
+    let entry = Entry::parse(unless_missing(stored.map(|it| it.text))?.as_deref()).ok();
+    unless_missing(find_user(outbox, own, entry.as_ref()).await)
+}
+
+/// `entry` is `None` if it cannot be parsed.
+async fn find_user(
+    outbox: &Outbox,
+    own: &RelayedTable,
+    entry: Option<&Entry>,
+) -> Result<Option<OutboxUser>, StoreError> {
+    match entry.map_or_else(|| Some(unknown_record()), |it| it.get(&own.table)) {
+        Some(record) => Ok((!record.has_same_inbox(own)).then_some(OutboxUser::Recorded(record.targets))),
+        None => find_user_elsewhere(outbox, own).await,
     }
 }
 

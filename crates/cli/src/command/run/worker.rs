@@ -2,6 +2,7 @@
 //!
 //! A worker has no config that its user has written, so nothing shows the user that two inboxes share an outbox, where
 //! each would get the other's events. Unlike other relays, it therefore reserves the outbox before it claims an event.
+//! The worker's `migrate` makes the same check, because the application may write events before its worker first starts.
 
 use anyhow::{anyhow, ensure};
 use consign::opening::is_unavailable;
@@ -9,7 +10,7 @@ use consign_config::Config;
 use consign_config::parts::Store;
 use consign_core::ports::StoreError;
 use consign_operations::relayed_tables::{
-    OutboxUser, RelayedTable, describe_targets, reserve_outbox, sole_inbox,
+    OutboxUser, RelayedTable, describe_targets, find_outbox_user, reserve_outbox, sole_inbox,
 };
 use consign_store::driver::failure::is_missing;
 use consign_store::inbox::probe_markers;
@@ -25,6 +26,10 @@ pub(super) const CANNOT_CONNECT: &str =
 
 const CREATE_TABLES: &str =
     "to create the tables at each start, set the worker's option create_tables (Node: createTables)";
+
+/// The packages set this variable for a worker's commands, unless the worker has the option `take_over`.
+const OWN_OUTBOX_ONLY: &str = "CONSIGN_OWN_OUTBOX_ONLY";
+const CANNOT_CHECK: &str = "cannot check whether another inbox or relay uses the outbox";
 
 #[derive(Clone, Debug)]
 pub(super) struct Worker {
@@ -53,10 +58,11 @@ impl Worker {
             StoreError::Schema(format!("there is no table {}: run `consign migrate`", config.inbox.table))
         );
 
-        let record = RelayedTable::of_config(config, &store.home).await?.remove(0).into_worker(&self.inbox);
+        let record = self.record(config, store).await?;
         let reserved = reserve_outbox(&store.outbox(&config.outboxes[0])?, &record, self.take_over).await;
-        let context = "cannot check whether another inbox or relay uses the outbox";
-        let Some(user) = reserved.map_err(|error| anyhow!(error).context(context))? else { return Ok(()) };
+        let Some(user) = reserved.map_err(|error| anyhow!(error).context(CANNOT_CHECK))? else {
+            return Ok(());
+        };
 
         let user = describe_user(&user);
         ensure!(self.take_over, Usage(self.describe_refusal(config, &record.table, &user)));
@@ -66,6 +72,10 @@ impl Worker {
             "took over the outbox, although {user}; stop its previous user, and remove the option take_over"
         );
         Ok(())
+    }
+
+    async fn record(&self, config: &Config, store: &Store) -> Result<RelayedTable, StoreError> {
+        Ok(RelayedTable::of_config(config, &store.home).await?.remove(0).into_worker(&self.inbox))
     }
 
     fn describe_refusal(&self, config: &Config, table: &str, user: &str) -> String {
@@ -87,6 +97,20 @@ impl Worker {
              once with --take-over, or with the option take_over (Node: takeOver).",
             self.inbox
         )
+    }
+}
+
+/// Fails if a worker has started this process, and its outbox belongs to another inbox or relay.
+pub async fn refuse_foreign_outbox(config: &Config, store: &Store) -> anyhow::Result<()> {
+    if std::env::var_os(OWN_OUTBOX_ONLY).is_none_or(|value| value.is_empty()) {
+        return Ok(());
+    }
+    let worker = Worker::new(config, false)?;
+    let record = worker.record(config, store).await?;
+    let user = find_outbox_user(&store.outbox(&config.outboxes[0])?, &record).await;
+    match user.map_err(|error| anyhow!(error).context(CANNOT_CHECK))? {
+        Some(user) => Err(usage(worker.describe_refusal(config, &record.table, &describe_user(&user)))),
+        None => Ok(()),
     }
 }
 
