@@ -39,7 +39,9 @@ export function postgresUrl(Client: PgClientClass | undefined, settings: object)
     // pg reads the files' parameters, but `sslmode=disable` overrides them.
     const files = written.sslmode === "disable" ? Object.values(TLS_FILES) : [];
     const others = Object.entries(written).filter(([name]) => !files.includes(name));
-    refuseIgnoredTls(Object.fromEntries(others), "write sslmode=verify-full in the pool's URL");
+    // pg takes a PGSSLMODE that it does not know for no TLS.
+    const PGSSLMODE = (written.sslmode ?? written.ssl) === undefined ? process.env.PGSSLMODE : undefined;
+    refuseIgnoredTls({ ...Object.fromEntries(others), PGSSLMODE }, "write sslmode=verify-full in the pool's URL");
   }
 
   const isSocket = host.startsWith("/");

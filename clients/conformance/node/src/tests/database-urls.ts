@@ -77,6 +77,11 @@ export function testPostgresUrls(): void {
     for (const config of [...queries.map(written), { ...SETTINGS, sslmode: "require" }]) {
       await assert.rejects(urlGivenToConsign(await storeOf(config)), /ignores its TLS .* write sslmode=verify-full/);
     }
+
+    process.env.PGSSLMODE = "verify_full";
+    await assert.rejects(urlGivenToConsign(await storeOf(SETTINGS)), /ignores its TLS parameter "PGSSLMODE"/);
+    assert.match(await urlGivenToConsign(await storeOf(written("sslmode=disable"))), /sslmode=disable/);
+    forgetVariables();
   });
 
   test("a worker asks for the URL if a setting of pg does not fit into one", async () => {
