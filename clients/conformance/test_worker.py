@@ -228,6 +228,17 @@ def test_outbox_of_another_inbox_is_refused_until_it_is_taken_over(site: Site) -
     assert site.effects() == [job]
 
 
+def test_migrate_refuses_the_outbox_of_another_inbox_but_not_its_own(site: Site) -> None:
+    site.run("migrate")
+    site.run_until_idle()
+    site.run("migrate")
+    site.name = "billing"
+
+    assert 'the worker of the inbox "jobs"' in site.run("migrate", code=2).output
+
+    site.run("migrate", take_over=True)
+
+
 @rule_of_consign
 @pytest.mark.only_worker(database="postgres")
 def test_schema_gives_a_second_inbox_its_own_outbox(empty_site: Site) -> None:

@@ -43,7 +43,12 @@ export class Setup {
     const url = options.databaseUrl || deriveUrl(inbox.store.driver.describePool?.());
     const binary = findBinary(options.binary);
     const session = await readSession(inbox.store, options);
-    const variables = { [URL_VARIABLE]: withDatabase(url, session.database), CONSIGN_COMMAND: command };
+    const variables = {
+      [URL_VARIABLE]: withDatabase(url, session.database),
+      CONSIGN_COMMAND: command,
+      // Makes `migrate` refuse an outbox that the worker would refuse.
+      CONSIGN_OWN_OUTBOX_ONLY: options.takeOver ? "" : "1",
+    };
 
     const server = await PushServer.listen();
     const config = await deriveConfig(binary, inbox, options, { ...session, endpoint: server.url }).catch(

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from .options import WorkerError
+from .options import Invocation, WorkerError
 
 COMMAND_PACKAGE = "consign-outbox-cli"
 # The config from `consign worker-config` names this file and this variable.
@@ -48,7 +48,7 @@ class Consign:
 
 
 @contextmanager
-def configured(binary: str, config: str, secret: str, url: str, program: str) -> Iterator[Consign]:
+def configured(binary: str, config: str, secret: str, url: str, invocation: Invocation) -> Iterator[Consign]:
     # A TemporaryDirectory would also be removed at the exit of a process that a handler has forked.
     folder = Path(tempfile.mkdtemp(prefix="consign-"))
     try:
@@ -58,7 +58,9 @@ def configured(binary: str, config: str, secret: str, url: str, program: str) ->
         variables = {
             URL_VARIABLE: url,
             "CONSIGN_CONFIG": str(folder / "consign.toml"),
-            "CONSIGN_COMMAND": program,
+            "CONSIGN_COMMAND": invocation.program,
+            # Makes `migrate` refuse an outbox that the worker would refuse.
+            "CONSIGN_OWN_OUTBOX_ONLY": "" if invocation.options.get("take_over") else "1",
         }
         yield Consign(binary, os.environ | variables)
     finally:

@@ -109,7 +109,7 @@ class Supervisor:
             config = derive_config(binary, worker, endpoint)
             with (
                 self._serving(listener, config, handle, thread_scope) as server,
-                configured(binary, config.text, server.secret, store.url, invocation.program) as consign,
+                configured(binary, config.text, server.secret, store.url, invocation) as consign,
             ):
                 if invocation.command:
                     self._run_command(consign)
