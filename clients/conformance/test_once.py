@@ -37,8 +37,9 @@ def test_records_that_the_java_guide_carries_over_are_duplicates(service: Servic
         recipe.replace("processed_event", records).replace("consumed_", f"{service.prefix}consumed_")
     )
 
-    for arguments in ({}, {"id": "e-1", "values": {"amount": 5}}):
-        assert once(service, order, key=f"order:{order.key}:paid", **arguments) == DUPLICATE
+    key = f"order:{order.key}:paid"
+    assert once(service, order, key=key) == DUPLICATE
+    assert once(service, order, key=key, id="e-1", values={"amount": 5}) == DUPLICATE
 
 
 @pytest.mark.parametrize("join", [False, True])
