@@ -23,6 +23,8 @@ pytestmark = pytest.mark.servers
 on_both = pytest.mark.parametrize("project", ["postgres", "mysql"], indirect=True)
 SAVE_ORDER = "Order.objects.create(pk=1)"
 UNTIL_IDLE = ("consign", "--until-idle", f"--timeout={DEADLINE_SECONDS}s")
+TO_QUEUE = """route = [{ event_type = "*", destination = "main" }]
+destination.main = { type = "embedded", path = "queue.db", queue = [{ name = "all", bindings = ["*"] }] }"""
 POSTGRES_LAYOUT = [
     """SELECT table_name, column_name, udt_name, character_maximum_length, is_nullable, column_default,
         collation_name, is_identity FROM information_schema.columns WHERE table_schema = 'consign'""",
@@ -71,6 +73,18 @@ class Project:
         for mode in ("ordered", "exclusive"):
             environment = {"CONSIGN__RELAY__MODE": mode}
             subprocess.run([variable("BINARY"), "migrate"], cwd=self.folder, env=environment, check=True)
+
+    def run_relay(self, schema: str, receiver: str) -> None:
+        """Starts a relay once, which records the receiver of the outbox's events."""
+        url = plain_url(self.database.url)
+        store = f'url = "{url}"' + ("" if self.database.is_mysql else f', schema = "{schema}"')
+        (self.folder / "consign.toml").write_text(f"store = {{ {store} }}\n{receiver}\n")
+        for command in (["migrate"], ["topology", "apply"], ["run", "--until-idle"]):
+            subprocess.run([variable("BINARY"), *command], cwd=self.folder, env={}, check=True)
+
+    def forget_migrations(self) -> None:
+        """As after a reset that leaves consign's tables."""
+        self.database.execute("DELETE FROM django_migrations WHERE app = 'consign_outbox'")
 
     def outbox_schemas(self) -> list[str]:
         sql = "SELECT schemaname FROM pg_tables WHERE tablename = 'outbox_event' ORDER BY 1"
@@ -140,7 +154,7 @@ def test_makemigrations_finds_no_change_and_reversing_drops_nothing(project: Pro
     assert "Unapplying consign_outbox.0001" in project.manage("migrate", "consign_outbox", "zero")
     assert read_layout(project.database) == layout
     project.manage("flush", "--noinput")
-    project.manage("migrate", CONSIGN_SCHEMA="consign")
+    project.manage("migrate")
 
     assert project.database.rows("SELECT event_type FROM consign.outbox_event") == [("OrderSaved",)]
 
@@ -150,13 +164,68 @@ def test_makemigrations_finds_no_change_and_reversing_drops_nothing(project: Pro
     [("postgres", {"CONSIGN_SCHEMA": "public"}), ("mysql", {"CONSIGN_ADOPT_OUTBOX": True})],
     indirect=["project"],
 )
-def test_first_migrate_refuses_an_existing_outbox(project: Project, setting: dict[str, Any]) -> None:
-    project.migrate_with_binary("public")
+def test_first_migrate_refuses_another_services_outbox(project: Project, setting: dict[str, Any]) -> None:
+    project.run_relay("public", TO_QUEUE)
 
     assert f"set {next(iter(setting))} = " in project.manage("migrate", code=1)
 
     project.manage("migrate", **setting)
     project.manage("migrate")  # as in a project that has adopted the outbox without a setting
+
+
+@on_both
+def test_migrate_accepts_the_outbox_of_the_projects_inbox_after_a_reset(project: Project) -> None:
+    project.manage("migrate")
+    project.manage(*UNTIL_IDLE)
+    project.forget_migrations()
+
+    project.manage("migrate")
+
+    project.forget_migrations()
+    project.database.execute(
+        f"UPDATE {'' if project.database.is_mysql else 'consign.'}consign_process "
+        "SET facts = REPLACE(facts, 'bookshop', 'payroll')"
+    )
+    assert "go to the inbox 'payroll'" in project.manage("migrate", code=1)
+
+
+@on_both
+def test_migrate_accepts_its_own_outbox_with_a_broker_after_a_reset(project: Project) -> None:
+    project.manage("migrate", SECRET_KEY="of this project")
+    project.run_relay("consign", TO_QUEUE)
+    project.forget_migrations()
+
+    assert "a relay sends elsewhere" in project.manage("migrate", code=1, SECRET_KEY="of another project")
+    project.manage("migrate", SECRET_KEY="of this project")
+
+
+def test_first_migrate_refuses_an_outbox_whose_relay_has_left_no_record(project: Project) -> None:
+    project.migrate_with_binary("consign")
+    project.database.execute(
+        "INSERT INTO consign.outbox_event (event_id, event_type, payload, status) "
+        "VALUES ('1', 'SalaryChanged', '{}', 'SENT')"
+    )
+
+    assert "an unknown relay" in project.manage("migrate", code=1)
+
+
+@pytest.mark.parametrize("project", ["mysql"], indirect=True)
+def test_index_migration_gives_way_to_producers_behind_an_open_transaction(project: Project) -> None:
+    project.manage("migrate", "consign_outbox", "0001")
+    emit = "INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('1', 'OrderSaved', '{}')"
+
+    with project.database.holding(emit):
+        assert "Lock wait timeout" in project.manage("migrate", code=1)
+
+    project.manage("migrate")
+
+
+def test_first_migration_does_not_wait_for_a_locked_table(project: Project) -> None:
+    project.manage("migrate", "consign_outbox", "0001")
+
+    with project.database.holding("LOCK TABLE consign.consign_process"):
+        project.manage("migrate", "consign_outbox", "zero", SECRET_KEY="of this project")
+        assert "lock timeout" in project.manage("migrate", code=1)
 
 
 @pytest.mark.parametrize("schema", ["public", pytest.param("consign", marks=pytest.mark.full)])

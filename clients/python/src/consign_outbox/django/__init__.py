@@ -8,13 +8,16 @@ import functools
 import weakref
 from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
+from importlib import import_module
 from typing import Any, TypeVar, Unpack
 
+from django.conf import settings
 from django.db import DEFAULT_DB_ALIAS, connections, router
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.models import Model
 from django.db.transaction import TransactionManagementError, atomic, non_atomic_requests
 from django.http import HttpRequest, HttpResponse
+from django.utils.module_loading import autodiscover_modules
 from django.views.decorators.csrf import csrf_exempt
 
 from .._event import Event, EventOptions, cancel_event, insert_event, insert_events
@@ -157,6 +160,14 @@ class Inbox(SyncInbox[BaseDatabaseWrapper]):
         self, function: Callable[..., Any], transaction: BaseDatabaseWrapper, *arguments: object
     ) -> object:
         return function(*arguments)
+
+
+def _discover_inboxes() -> list[Inbox]:
+    """Imports the modules in which a project creates its inboxes."""
+    autodiscover_modules("handlers")
+    if urls := getattr(settings, "ROOT_URLCONF", None):
+        import_module(urls)
+    return list(_inboxes)
 
 
 def _default_database(function: str) -> str:

@@ -6,6 +6,7 @@ with `--schema consign`, and without spaces at the ends of lines. So `manage.py 
 
 import re
 from collections.abc import Iterator
+from contextlib import contextmanager
 from importlib.resources import files
 from typing import Any
 
@@ -18,8 +19,12 @@ from .._event import qualify
 
 APP = "consign_outbox.django"
 OWN_SCHEMA = "consign"
+VENDORS = ("postgresql", "mysql")
 
-_VENDORS = ("postgresql", "mysql")
+_MYSQL_LOCK_WAIT_SECONDS = 5
+_POSTGRES_LOCK_WAIT = "2s"
+_SET_LOCK_TIMEOUT = "SELECT set_config('lock_timeout', %s, true)"
+
 _TABLE = re.compile(r'(?:TABLE IF NOT EXISTS|ON) (?:"consign"\.)?["`](\w+)')
 # The column tells consign's outbox from an application's own table of the same name.
 _FIND_OUTBOXES = """SELECT n.nspname, pg_table_is_visible(c.oid)
@@ -56,7 +61,7 @@ def find_schema(connection: BaseDatabaseWrapper) -> str | None:
     """Returns the schema of consign's tables, or None if they are on the search path."""
     if connection.vendor != "postgresql":
         return None
-    if configured := _configured_schema():
+    if configured := configured_schema():
         return configured
 
     database = (connection.alias, connection.settings_dict["NAME"])
@@ -68,37 +73,39 @@ def find_schema(connection: BaseDatabaseWrapper) -> str | None:
     return _found_schemas[database]
 
 
-def refuse_foreign_outbox(connection: BaseDatabaseWrapper) -> None:
-    """An outbox that exists before the app's first migration may belong to another service."""
-    if connection.vendor == "postgresql":
-        if _configured_schema() or not (schema := next(iter(_find_outboxes(connection)), None)):
-            return
-        remedy = f'set CONSIGN_SCHEMA = "{schema}". Otherwise set CONSIGN_SCHEMA to the name of a new schema'
-    elif connection.vendor == "mysql":
-        if getattr(settings, "CONSIGN_ADOPT_OUTBOX", False):
-            return
-        if "outbox_event" not in _list_tables(connection, None):
-            return
-        remedy = "set CONSIGN_ADOPT_OUTBOX = True. Otherwise give this project a database of its own"
-    else:
-        return
+@contextmanager
+def limiting_lock_waits(connection: BaseDatabaseWrapper) -> Iterator[None]:
+    """Producers queue behind a statement that waits for a table's lock. The limits are those of the binary.
 
-    raise ImproperlyConfigured(
-        f"the database {connection.alias!r} already has a table outbox_event, whose events may go to another "
-        f"service. If that table belongs to this project, {remedy}"
-    )
+    On PostgreSQL, the limit holds only in a transaction. A concurrent index build needs none, because it
+    blocks no producer, and would fail whenever any query of the database takes longer.
+    """
+    if connection.vendor == "mysql":
+        [(former,)] = query(connection, "SELECT @@SESSION.lock_wait_timeout")
+        query(connection, f"SET SESSION lock_wait_timeout = {min(former, _MYSQL_LOCK_WAIT_SECONDS)}")
+        try:
+            yield
+        finally:
+            query(connection, f"SET SESSION lock_wait_timeout = {former}")
+    elif connection.vendor == "postgresql" and connection.in_atomic_block:
+        [(former,)] = query(connection, "SELECT current_setting('lock_timeout')")
+        query(connection, _SET_LOCK_TIMEOUT, _POSTGRES_LOCK_WAIT)
+        yield  # after an error, the rollback restores the setting
+        query(connection, _SET_LOCK_TIMEOUT, former)
+    else:
+        yield
 
 
 def create_tables(connection: BaseDatabaseWrapper) -> None:
     """Creates the missing tables. An existing table is neither changed nor locked."""
-    if connection.vendor not in _VENDORS:
+    if connection.vendor not in VENDORS:
         return
-    schema = _choose_schema(connection)
-    existing = _list_tables(connection, schema)
+    schema = choose_schema(connection)
+    existing = list_tables(connection, schema)
 
     with connection.cursor() as cursor:
         # Even with IF NOT EXISTS, the statement needs the privilege to create schemas.
-        if schema and not _query(connection, "SELECT 1 FROM pg_namespace WHERE nspname = %s", schema):
+        if schema and not query(connection, "SELECT 1 FROM pg_namespace WHERE nspname = %s", schema):
             cursor.execute(f'CREATE SCHEMA "{schema}"')
         for table, statement in _read_statements(connection):
             if table not in existing:
@@ -109,25 +116,25 @@ def create_tables(connection: BaseDatabaseWrapper) -> None:
 
 def create_order_indexes(connection: BaseDatabaseWrapper) -> None:
     """Adds the indexes with which a worker or a relay keeps the order, without blocking writes."""
-    if connection.vendor not in _VENDORS:
+    if connection.vendor not in VENDORS:
         return
-    schema = _choose_schema(connection)
+    schema = choose_schema(connection)
     # An adopted outbox may have other columns. `consign migrate` knows which index suits it.
     columns = {
-        name for (name,) in _query(connection, _LIST_COLUMNS, schema or connection.settings_dict["NAME"])
+        name for (name,) in query(connection, _LIST_COLUMNS, schema or connection.settings_dict["NAME"])
     }
     if not columns >= _INDEXED_COLUMNS:
         return
 
     statements = _plan_postgres_indexes(connection, schema) if schema else _plan_mysql_indexes(connection)
-    with connection.cursor() as cursor:
+    with limiting_lock_waits(connection), connection.cursor() as cursor:
         for statement in statements:
             cursor.execute(statement)
 
 
 def _plan_postgres_indexes(connection: BaseDatabaseWrapper, schema: str) -> Iterator[str]:
     table = f'"{schema}".outbox_event'
-    is_valid = dict(_query(connection, _LIST_POSTGRES_INDEXES, table))
+    is_valid = dict(query(connection, _LIST_POSTGRES_INDEXES, table))
     # A test can run migrations inside its own transaction.
     concurrently = "" if connection.in_atomic_block else "CONCURRENTLY"
     for name, definition in _POSTGRES_INDEXES.items():
@@ -139,34 +146,34 @@ def _plan_postgres_indexes(connection: BaseDatabaseWrapper, schema: str) -> Iter
 
 
 def _plan_mysql_indexes(connection: BaseDatabaseWrapper) -> Iterator[str]:
-    existing = {row[2] for row in _query(connection, "SHOW INDEX FROM outbox_event")}
+    existing = {row[2] for row in query(connection, "SHOW INDEX FROM outbox_event")}
     for name, definition in _MYSQL_INDEXES.items():
         if name not in existing:
             yield f"ALTER TABLE outbox_event ADD KEY {name} {definition}, ALGORITHM = INPLACE, LOCK = NONE"
 
 
 def empty_tables(connection: BaseDatabaseWrapper) -> None:
-    if connection.vendor not in _VENDORS:
+    if connection.vendor not in VENDORS:
         return
-    schema = _choose_schema(connection)
-    tables = {table for table, _ in _read_statements(connection)} & _list_tables(connection, schema)
+    schema = choose_schema(connection)
+    tables = {table for table, _ in _read_statements(connection)} & list_tables(connection, schema)
 
     with connection.cursor() as cursor:
         for table in sorted(tables):
             cursor.execute(f'DELETE FROM "{schema}".{table}' if schema else f"DELETE FROM {table}")
 
 
-def _configured_schema() -> str | None:
+def configured_schema() -> str | None:
     schema: str | None = getattr(settings, "CONSIGN_SCHEMA", None)
     qualify(schema, "outbox_event")  # refuses an invalid name
     return schema
 
 
-def _choose_schema(connection: BaseDatabaseWrapper) -> str | None:
+def choose_schema(connection: BaseDatabaseWrapper) -> str | None:
     """Returns the name of the schema that has or gets the tables. MySQL has none."""
     if connection.vendor != "postgresql":
         return None
-    if configured := _configured_schema():
+    if configured := configured_schema():
         return configured
 
     return next(iter(_find_outboxes(connection)), OWN_SCHEMA)
@@ -177,7 +184,7 @@ def _find_outboxes(connection: BaseDatabaseWrapper) -> dict[str, bool]:
 
     Of two outboxes, either may belong to another service, which would get this project's events.
     """
-    outboxes = dict(_query(connection, _FIND_OUTBOXES))
+    outboxes = dict(query(connection, _FIND_OUTBOXES))
     if len(outboxes) > 1:
         raise ImproperlyConfigured(
             f"the database {connection.alias!r} has consign's tables in the schemas "
@@ -186,12 +193,11 @@ def _find_outboxes(connection: BaseDatabaseWrapper) -> dict[str, bool]:
     return outboxes
 
 
-def _list_tables(connection: BaseDatabaseWrapper, schema: str | None) -> set[str]:
+def list_tables(connection: BaseDatabaseWrapper, schema: str | None) -> set[str]:
     if schema is None:
         return set(connection.introspection.table_names())
     return {
-        name
-        for (name,) in _query(connection, "SELECT tablename FROM pg_tables WHERE schemaname = %s", schema)
+        name for (name,) in query(connection, "SELECT tablename FROM pg_tables WHERE schemaname = %s", schema)
     }
 
 
@@ -213,9 +219,9 @@ def _read_closing_statement(existing: set[str]) -> str:
     return statement
 
 
-def _query(connection: BaseDatabaseWrapper, sql: str, *values: str) -> list[Any]:
+def query(connection: BaseDatabaseWrapper, sql: str, *values: str) -> list[Any]:
     """Uses the driver's cursor, so that `assertNumQueries` does not depend on which test runs first."""
     connection.ensure_connection()
     with connection.wrap_database_errors, connection.connection.cursor() as cursor:
         cursor.execute(sql, values or None)
-        return list(cursor.fetchall())
+        return list(cursor.fetchall()) if cursor.description else []

@@ -3,12 +3,10 @@
 import argparse
 import shlex
 import sys
-from importlib import import_module
 from typing import Any
 
 from django.conf import settings
 from django.core.management.base import BaseCommand, CommandError, CommandParser
-from django.utils.module_loading import autodiscover_modules
 
 from consign_outbox._worker.options import (
     COMMANDS_HELP,
@@ -21,7 +19,7 @@ from consign_outbox._worker.options import (
     name_program,
     parse_command_line,
 )
-from consign_outbox.django import Inbox, _inboxes
+from consign_outbox.django import Inbox, _discover_inboxes
 
 
 class Command(BaseCommand):
@@ -53,11 +51,7 @@ class Command(BaseCommand):
 
 
 def _find_inbox(name: str | None) -> Inbox:
-    autodiscover_modules("handlers")
-    if urls := getattr(settings, "ROOT_URLCONF", None):
-        import_module(urls)
-
-    inboxes = [inbox for inbox in _inboxes if name in (None, inbox.name)]
+    inboxes = [inbox for inbox in _discover_inboxes() if name in (None, inbox.name)]
     if len(inboxes) == 1:
         return inboxes[0]
 
