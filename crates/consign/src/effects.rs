@@ -98,6 +98,16 @@ impl Effects {
         self.handler.is_some() || event.pushed_by().is_some()
     }
 
+    /// Returns the right to a first push, or else the time of a push's latest requeue. After a failed read, a later
+    /// push states that time.
+    async fn read_history(&self, event: &Arc<Event>) -> (Option<FirstPush>, Option<i64>) {
+        let first_push = self.first_pushes.take(event).await;
+        if first_push.is_some() || !self.is_push(event) {
+            return (first_push, None);
+        }
+        (None, self.in_doubt.requeued_micros(&event.id).await.ok().flatten())
+    }
+
     /// Makes the call in its own task, so that a response is recorded even after the relay stops waiting. Returns the
     /// outcome only in that case.
     async fn attempt(
@@ -159,7 +169,7 @@ impl Destination for Effects {
     }
 
     async fn publish(&self, _: PublishMode, publish: Publish) -> Outcome {
-        let Publish { event, route, deadline, attempt: place } = publish;
+        let Publish { event, route, deadline, attempt: mut place } = publish;
         let options = self.provider.options();
         let deadline = self.clock.instant(deadline);
         // The event's type may have a shorter time limit than the destination.
@@ -171,9 +181,9 @@ impl Destination for Effects {
         // like any other call. The cut-off is read meanwhile.
         let wait = limit / 4;
         let cutoff = OptionFuture::from(self.cutoff.as_ref().map(|cutoff| cutoff.prefetch(&event)));
-        let (first_push, _) =
-            join(timeout(wait, self.first_pushes.take(&event)), timeout(wait, cutoff)).await;
-        let first_push = first_push.ok().flatten();
+        let (history, _) = join(timeout(wait, self.read_history(&event)), timeout(wait, cutoff)).await;
+        let (first_push, requeued_micros) = history.unwrap_or_default();
+        place.requeued_micros = requeued_micros;
         if let Some(cutoff) = &self.cutoff
             && let Err(not_sent) = check_cutoff(cutoff, &event, limit / 3).await
         {

@@ -21,9 +21,10 @@ const FROM_QUEUE: (&str, &str) = ("consign-source", "queue");
 /// Gives the handler of a direct push the event's own id, so that its inbox finds the marker of its own loop.
 const EVENT_ID: &str = "consign-event-id";
 
-/// Tells a handler the number of its attempt, and whether a failure would make a dead letter.
+/// Tells a handler the number of its attempt, whether a failure would make a dead letter, and the time of a requeue.
 const ATTEMPT: &str = "consign-attempt";
 const LAST_ATTEMPT: (&str, &str) = ("consign-last-attempt", "true");
+const REQUEUED: &str = "consign-requeued";
 
 /// The `CloudEvents` attributes, which a relay adds to each message.
 const ATTRIBUTE_PREFIXES: [&str; 2] = ["cloudEvents:", "ce_"];
@@ -51,9 +52,11 @@ pub fn forwarded_headers(headers: &Headers) -> Headers {
 /// Fails if the headers are too large. Without one of them, a handler might choose the wrong tenant.
 pub fn forwarded_json(headers: &Headers, attempt: PublishAttempt) -> Result<String, String> {
     let number = attempt.number.to_string();
+    let requeued = attempt.requeued_micros.map(|micros| micros.to_string());
     let mut forwarded = public_headers(headers);
     forwarded.extend((attempt.number > 0).then_some((ATTEMPT, number.as_str())));
     forwarded.extend(attempt.is_last.then_some(LAST_ATTEMPT));
+    forwarded.extend(requeued.as_deref().map(|micros| (REQUEUED, micros)));
     let direct = headers.iter().rfind(|(name, _)| name == DIRECT_PUSH_HEADER);
     forwarded.extend([direct.map_or(FROM_QUEUE, |(_, id)| (EVENT_ID, id))]);
     let entries: Vec<String> =
@@ -132,8 +135,9 @@ mod tests {
 
     #[test]
     fn only_the_relay_names_the_attempt() {
-        let forged = owned(&[(ATTEMPT, "1"), LAST_ATTEMPT]);
-        let json = |is_last| forwarded_json(&forged, PublishAttempt { number: 3, is_last }).unwrap();
+        let forged = owned(&[(ATTEMPT, "1"), LAST_ATTEMPT, (REQUEUED, "1")]);
+        let attempt = |is_last| PublishAttempt { number: 3, is_last, requeued_micros: None };
+        let json = |is_last| forwarded_json(&forged, attempt(is_last)).unwrap();
 
         assert_eq!(json(false), r#"{"consign-attempt":"3","consign-source":"queue"}"#);
         assert!(json(true).contains(r#""consign-last-attempt":"true""#));

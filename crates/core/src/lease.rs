@@ -373,7 +373,7 @@ impl Pending {
         let deadline =
             if Safeguard::DeadlineInLease.is_disabled_by_test() { timeout } else { timeout.min(latest) };
         self.trial = Trial::Tried;
-        let attempt = PublishAttempt { number: self.attempt, is_last: false };
+        let attempt = PublishAttempt { number: self.attempt, ..PublishAttempt::default() };
         Ok((Publish { event: Arc::clone(&self.event), route, deadline, attempt }, self))
     }
 
@@ -412,6 +412,9 @@ pub struct PublishAttempt {
     pub number: u32,
     /// Whether a failure of this push would make the event a dead letter.
     pub is_last: bool,
+    /// When the event was last requeued, in microseconds since the Unix epoch. The number cannot show a requeue, because a
+    /// claim that is lost in a crash also raises it.
+    pub requeued_micros: Option<i64>,
 }
 
 /// Identifies one in-flight publish. A relay that loses a lease may claim the same event again, and a late

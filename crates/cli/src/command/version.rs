@@ -6,7 +6,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Empty if `build.rs` recorded no commit.
 const COMMIT: &str = env!("CONSIGN_COMMIT");
 /// The format of the rows and queue files that this build writes. `CONTRIBUTING.md` lists that of each release.
-const DATA_FORMAT: u32 = 10;
+const DATA_FORMAT: u32 = 11;
 const FEATURES: [(&str, bool); 7] = [
     ("aws", cfg!(feature = "aws")),
     ("failpoints", cfg!(feature = "failpoints")),

@@ -205,6 +205,7 @@ impl Decider<'_> {
         let outbox = self.store.outbox(letter::outbox(self.config, name.as_deref())?)?;
         let ids: Vec<EventId> = batch.iter().filter_map(event_id).collect();
         let changed = match verb {
+            Verb::Requeue if self.config.has_effects() => outbox.requeue_calls(&ids, &self.audit).await?,
             Verb::Requeue => outbox.requeue_dead(&ids, &self.audit).await?,
             Verb::Renew => outbox.renew_effects(&ids, &self.audit).await?,
             Verb::Discard => outbox.discard(&ids, &self.audit).await?,

@@ -70,6 +70,34 @@ async fn a_given_up_event_is_a_dead_letter_that_can_be_requeued() {
     assert_eq!(handler.exchanges().iter().map(is_first).collect::<Vec<_>>(), [true, true]);
 }
 
+/// The UPDATE stands for a relay that has crashed after its claim.
+async fn each_requeue_is_stated_with_a_later_time_whatever_the_attempt(database: Database) {
+    for payload in [GIVEN_UP, REJECTED] {
+        let handler = Handler::start().await;
+        let deployment = Deployment::new(database, Broker::Embedded).await;
+        deploy(&deployment, &handler, "", "");
+        deployment.insert_event_of(1, "bad", "Mail", payload).await;
+
+        for _ in 0..3 {
+            run_command(&["run", "--until-idle", "--timeout", "2m"], &deployment.config);
+            run_command(&["dead", "requeue", "bad"], &deployment.config).assert_success();
+            deployment.run("UPDATE outbox_event SET attempts = 1, last_outcome = 'swept'").await;
+        }
+
+        let stated = |(head, ..): &(String, _, _)| {
+            let (_, rest) = head.split_once(r#""consign-requeued":""#)?;
+            rest.split_once('"')?.0.parse::<u64>().ok()
+        };
+        let times: Vec<_> = handler.exchanges().iter().map(stated).collect();
+        assert!(
+            matches!(times[..], [None, Some(first), Some(second)] if first < second),
+            "{payload}: {times:?}"
+        );
+    }
+}
+
+on_each_database!(each_requeue_is_stated_with_a_later_time_whatever_the_attempt);
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_push_names_its_attempt_and_the_last_one() {
     let handler = Handler::start().await;

@@ -37,8 +37,8 @@ use super::state::{Call, Counted, FAILURES_TO_OPEN, HttpPolicy, PAUSE_MAX, Pause
 const UNMARKED_WAIT_MAX: Duration = Duration::from_mins(1);
 /// The longest pause of a type of pushes. A gateway may ask for hours.
 const TYPE_PAUSE_MAX: Duration = Duration::from_mins(1);
-/// The longest backoff that a handler can choose. It equals the longest delay of the client packages' events.
-const OWN_BACKOFF_MAX: Duration = Duration::from_hours(365 * 24);
+/// The longest wait that a handler can choose for one event. It equals the longest delay of the client packages' events.
+const OWN_DELAY_MAX: Duration = Duration::from_hours(365 * 24);
 /// How long a timeout makes the newest events of its type go first.
 const HANG_MEMORY: Duration = Duration::from_mins(1);
 /// How long a successful probe does. Older events may open the circuit again at once.
@@ -291,17 +291,17 @@ impl<D: RandomSource> Relay<D> {
         let name = &publish.route.destination;
         let Pending { ref event, age, .. } = publish.pending;
         let delay = retry_after.map(capped_retry_after).unwrap_or_default();
+        let own_delay = retry_after.unwrap_or_default().min(OWN_DELAY_MAX);
         match kind {
             FailureKind::Refused => self.totals.refused += 1,
             FailureKind::InDoubt => self.totals.unknown += 1,
             FailureKind::RetryLater if self.routes.has_attempt_limit(event, name) => {
-                return self.retry_within_limit(publish, delay, why);
+                return self.retry_within_limit(publish, own_delay, why);
             }
-            FailureKind::RetryLater | FailureKind::NotRun => return publish.pending.release(delay, why),
+            FailureKind::RetryLater | FailureKind::NotRun => return publish.pending.release(own_delay, why),
+            // The handler's limit bounds these calls, so they do not slow the retries of their type.
             FailureKind::OwnBackoff => {
-                // The handler's limit bounds these calls, so they do not slow the retries of their type.
-                let delay = retry_after.unwrap_or_default().min(OWN_BACKOFF_MAX);
-                return publish.pending.settle(Transition::Retry { delay, why });
+                return publish.pending.settle(Transition::Retry { delay: own_delay, why });
             }
             FailureKind::GivenUp => {
                 return publish.pending.settle(Transition::Dead { reason: why }).unblocking();

@@ -204,6 +204,16 @@ fn a_requested_delay_is_obeyed_however_old_the_event_is() {
 }
 
 #[test]
+fn a_requested_delay_of_a_day_is_not_shortened() {
+    let mut system = with_handler(|_, _| (Duration::ZERO, retry_later(seconds(86_400))));
+    system.insert("Mail", 1);
+
+    system.run(seconds(3 * 3600));
+
+    assert_eq!(system.count_mails(&system.called), 1);
+}
+
+#[test]
 fn a_run_that_did_not_happen_is_no_attempt_even_under_a_limit() {
     let second = Some(seconds(1));
     let not_run = answered(FailureKind::NotRun, 500, second);

@@ -11,6 +11,7 @@
 use std::sync::Arc;
 
 use consign_core::effect::{Ending, Fingerprint, IdConflict, InDoubtLog, OutgoingCall, Past};
+use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
@@ -21,10 +22,10 @@ use super::results;
 use super::tables::CallTables;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::rendered::Sql;
-use crate::driver::session::{Query, query};
+use crate::driver::session::{Query, Row, query};
 use crate::flag::Flag;
 use crate::outbox::Outbox;
-use crate::sql::{IN_DOUBT_ATTEMPT_ENDED, IN_DOUBT_RETRY};
+use crate::sql::{IN_DOUBT_ATTEMPT_ENDED, IN_DOUBT_RETRY, REQUEUE_TIME};
 use crate::table::numbers::micros;
 
 /// Maximum number of calls per INSERT, so that the statement fits one packet.
@@ -91,6 +92,18 @@ impl InDoubtTable {
             .boxed()
         });
         unit.await
+    }
+
+    /// Returns when a pending event was last requeued, in microseconds since the Unix epoch.
+    pub async fn requeued_micros(&self, id: &EventId) -> Result<Option<i64>, StoreError> {
+        let select = query(&Sql::own(self.outbox.dialect(), REQUEUE_TIME))
+            .set("id", id)
+            .set("outbox", self.outbox.mapping().table().as_str());
+        let read = |row: &Row| {
+            let requeued = row.get::<Option<String>>("requeued_micros")?.and_then(|text| text.parse().ok());
+            Ok(requeued.max(row.get::<Option<i64>>("rejected_micros")?))
+        };
+        Ok(self.outbox.store().list(select, read).await?.pop().flatten())
     }
 
     /// Records a push that `first_push.rs` has already sent without a record. Its idempotency key therefore stays

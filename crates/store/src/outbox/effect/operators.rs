@@ -242,6 +242,8 @@ fn texts(ids: &[EventId]) -> Vec<&str> {
 pub(crate) enum CallUpdate {
     /// The outcome no longer matters, so the in-doubt records are deleted.
     Discarded,
+    /// The calls go on with their idempotency keys.
+    Requeued,
     /// The calls start again with new idempotency keys, and their earlier records are deleted.
     Renewed,
     /// The operator obtained the provider's response, which is stored as the result.
@@ -268,16 +270,20 @@ impl CallUpdate {
             Self::Discarded if result_table_exists(session).await? => {
                 tables.delete(session, CallTable::InDoubt, &ids).await?;
             }
-            Self::Resolved(_) | Self::Discarded => {}
+            Self::Requeued if result_table_exists(session).await? => {
+                tables.record_requeue(session, &ids).await?;
+            }
+            Self::Resolved(_) | Self::Discarded | Self::Requeued => {}
             Self::Renewed => {
                 // Renewing inserts in-doubt records. Lock the records with these ids, and if some belong to other
                 // outboxes, drop the unique index on the id alone, which would reject the new ones.
                 if !tables.read(session, &ids, true).await.map_err(with_migration_advice)?.others.is_empty() {
                     tables.allow_shared_ids(session).await?;
                 }
-                for id in ids {
+                for id in &ids {
                     tables.renew(session, id).await?;
                 }
+                tables.record_requeue(session, &ids).await?;
             }
         }
         Ok(())

@@ -23,8 +23,8 @@ use crate::flag::Flag;
 use crate::outbox::prepared::Prepared;
 use crate::sql::{
     CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT, EXTEND_CONSIGN_EFFECT, File, IN_DOUBT_DELETE,
-    IN_DOUBT_NEW_KEY, IN_DOUBT_SELECT, IN_DOUBT_SHARE_IDS, RESTORE_CONSIGN_EFFECT, RESULT_DELETE,
-    RESULT_SELECT,
+    IN_DOUBT_NEW_KEY, IN_DOUBT_REQUEUED, IN_DOUBT_SELECT, IN_DOUBT_SHARE_IDS, RESTORE_CONSIGN_EFFECT,
+    RESULT_DELETE, RESULT_SELECT,
 };
 use crate::table::mapping::{Identifier, Names, OutboxMapping};
 
@@ -240,6 +240,15 @@ impl<'p> CallTables<'p> {
         }
         let insert = self.query(session, IN_DOUBT_NEW_KEY).set("id", id);
         insert.set("key", Uuid::new_v4().to_string()).execute(session).await.map(drop)
+    }
+
+    /// Stores the current time, which the later pushes of these events state as that of their requeue.
+    pub(super) async fn record_requeue(
+        self,
+        session: &mut Session<'_>,
+        ids: &[&str],
+    ) -> Result<(), sqlx::Error> {
+        self.query(session, IN_DOUBT_REQUEUED).list("ids", ids).execute(session).await.map(drop)
     }
 
     /// Allows several outboxes to have an in-doubt record with the same event id, by dropping the unique

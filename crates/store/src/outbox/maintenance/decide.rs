@@ -94,6 +94,11 @@ impl<D: Backend> Outbox<D> {
         self.apply_action(ids, REQUEUE, None, audit).await
     }
 
+    /// Like [`Self::requeue_dead`], for an outbox with HTTP calls. Each later push states the requeue to its handler.
+    pub async fn requeue_calls(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
+        self.apply_action(ids, REQUEUE, Some(CallUpdate::Requeued), audit).await
+    }
+
     /// Marks NEW or DEAD events as DISCARDED. Returns the ids that were discarded.
     pub async fn discard(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
         self.apply_action(ids, DISCARD, Some(CallUpdate::Discarded), audit).await
