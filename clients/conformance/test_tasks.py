@@ -164,7 +164,7 @@ def test_handler_whose_idle_transaction_was_ended_is_advised_to_become_a_task(si
 
 @on_both
 def test_six_attempts_are_six_calls_and_one_recorded_failure(site: Site) -> None:
-    """The limit also covers a task whose call succeeds, and whose last statement then fails."""
+    """The limit also covers a task whose `finish` fails after its call. The callback does not."""
     failing = [Job(site, fail=ALWAYS), Job(site, "Limited", fail=ALWAYS)]
     unstored = Job(site, sql=["INSERT INTO effect (job) VALUES ('undone')", "INSERT INTO missing VALUES (1)"])
     recovering = Job(site, fail=5)
@@ -175,8 +175,8 @@ def test_six_attempts_are_six_calls_and_one_recorded_failure(site: Site) -> None
     expected = {job.id: "SENT" if job is recovering else "DEAD" for job in jobs}
     site.until("the last attempts", site.events, expected)
     assert [job.calls() for job in jobs] == [[1, 2, 3, 4, 5, 6]] * 4
-    assert sorted(job for job, _ in site.failures()) == sorted(job.id for job in (*failing, unstored))
-    assert {(job.id, "ProviderError") for job in failing} < set(site.failures())
+    assert sorted(site.failures()) == sorted((job.id, "ProviderError") for job in failing)
+    assert "the outcome is unknown" in unstored.read("last_error")
     assert site.effects() == [recovering.id]
 
     (first,), (second,) = (set(job.calls("idempotency_key")) for job in (unstored, recovering))
@@ -237,9 +237,10 @@ def test_option_stores_the_errors_message(site: Site) -> None:
     assert PRIVATE in site.run("dead", "show", job.id).output
 
 
-def test_last_run_that_crashes_is_given_up_without_another_call(site: Site) -> None:
+def test_last_run_that_crashes_has_an_unknown_outcome_and_no_further_call(site: Site) -> None:
     job = Job(site, **site.held)
-    worker = start(site, attempts=1, on_give_up=True)
+    handlers = {"Task": {"task": True, "attempts": 1, "on_unknown_outcome": True}}
+    worker = site.start(handlers=handlers, timeout_seconds=PATIENT)
     site.until_started(1)
 
     for pid in (worker.child(), worker.process.pid):  # as if the machine had failed
@@ -249,7 +250,7 @@ def test_last_run_that_crashes_is_given_up_without_another_call(site: Site) -> N
         f"UPDATE {site.prefix}outbox_event SET locked_until = created_at WHERE status = 'SENDING'",
         f"UPDATE {site.prefix}consign_progress SET updated_at = updated_at - INTERVAL '1' HOUR",
     )
-    start(site, attempts=1, on_give_up=True)
+    site.start(handlers=handlers, timeout_seconds=PATIENT)
 
     job.hurry_until("DEAD")
     ((recorded, error),) = site.failures()
@@ -281,20 +282,39 @@ def test_failed_callback_is_repeated_without_the_task(site: Site) -> None:
     assert (job.calls(), site.database.rows("SELECT id FROM late")) == ([1], [(1,)])
 
 
-def test_given_up_event_blocks_nothing_and_runs_anew_after_a_requeue(site: Site) -> None:
+def test_given_up_event_blocks_nothing_and_runs_anew_after_a_requeue_and_a_lost_claim(site: Site) -> None:
     site.database.execute("CREATE TABLE repaired (id INT NOT NULL)")
     job = Job(site, "Task", "a", sql=["INSERT INTO repaired (id, added) VALUES (1, 1)"])
     follower = Job(site, "Task", "a")
-    start(site, attempts=2, on_give_up=True)
+    handlers = {"Task": {"task": True, "attempts": 2, "backoff_seconds": [0], "on_unknown_outcome": True}}
+    worker = site.start(handlers=handlers, timeout_seconds=PATIENT)
     follower.until("SENT")
     assert job.read("status") == "DEAD"
+    worker.process.terminate()
+    worker.wait()
 
     site.database.execute("ALTER TABLE repaired ADD added INT")
     site.run("dead", "requeue", job.id)
+    site.database.execute(f"UPDATE {site.prefix}outbox_event SET attempts = 1 WHERE event_id = '{job.id}'")
+    site.start(handlers=handlers, timeout_seconds=PATIENT)
 
     job.until("SENT")
     assert job.calls() == [1, 2, 1]
     assert (len(site.failures()), count_run_rows(site)) == (1, 0)
+
+
+@pytest.mark.in_ci(database="mysql")
+@pytest.mark.only_worker(database="mysql")
+def test_running_handler_locks_no_row_of_another_key(site: Site) -> None:
+    """MySQL prefers to scan a table of a few rows."""
+    waiting = Job(site, "Limited", **site.held)
+    start(site)
+    site.until_started(1)
+
+    for other in (Job(site), Job(site, "Limited")):
+        other.until("SENT")
+
+    assert waiting.read("status") == "SENDING"
 
 
 def test_events_with_one_key_never_overlap(site: Site) -> None:
@@ -326,7 +346,8 @@ def test_lease_outlasts_the_timeout_and_its_loss_stops_the_task(site: Site) -> N
     site.until_started(2)
 
     site.database.execute(
-        f"UPDATE {site.prefix}consign_progress SET state = 'taken' WHERE aggregate = 'order:1'"
+        f"UPDATE {site.prefix}consign_progress SET state = 'taken' "
+        "WHERE aggregate = 'order:1' AND state LIKE 'running%'"
     )
     site.until("the stop signal at the timeout", timed_out.exists)
     lease = read_leases(site)

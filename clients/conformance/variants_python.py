@@ -25,7 +25,7 @@ PACKAGE = Project(
 PROGRAM = Project(
     "clients/conformance/python",
     lint=[
-        *lint_python("clients/conformance", "xtask/compare/poller"),
+        *lint_python("clients/conformance", "clients/tasks", "xtask/compare/poller"),
         *lint_python("xtask/compare/worker/python"),
     ],
     package=PACKAGE,

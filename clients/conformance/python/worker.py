@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -108,8 +109,8 @@ def wait_for(path: str) -> None:
         time.sleep(0.02)
 
 
-def give_up_sql(payload: Payload, error: Exception) -> list[str]:
-    return [sql.replace("{error}", type(error).__name__) for sql in payload["give_up_sql"]]
+def give_up_sql(callback: str, payload: Payload, error: Exception) -> list[str]:
+    return [sql.format(callback=callback, error=type(error).__name__) for sql in payload["give_up_sql"]]
 
 
 def register(inbox: Any, handler: Any, task: Any, give_up: Any) -> None:
@@ -117,8 +118,9 @@ def register(inbox: Any, handler: Any, task: Any, give_up: Any) -> None:
         options = in_seconds(given)
         if waits := options.get("backoff"):
             options["backoff"] = lambda failed, waits=waits: waits[min(failed, len(waits)) - 1]
-        if options.pop("on_give_up", False):
-            options["on_give_up"] = give_up
+        for option, callback in (("on_give_up", "give up"), ("on_unknown_outcome", "unknown")):
+            if options.pop(option, False):
+                options[option] = partial(give_up, callback)
         if options.pop("task", False):
             inbox.task(event_type, **options)(task)
         else:
@@ -158,7 +160,7 @@ def prepare(
             with job.finish() as db:
                 store(db, payload)
 
-    register(inbox, handler, task, lambda *given: run(given[0], give_up_sql(*given[-2:])))
+    register(inbox, handler, task, lambda kind, *given: run(given[0], give_up_sql(kind, *given[-2:])))
     results = []
     for call in CANCEL:
         with suppress(Undo), transaction() as db:
@@ -239,7 +241,7 @@ def on_asyncio() -> None:
     url = URL if PSYCOPG_ARGUMENTS else URL.replace("+pymysql", "+aiomysql").replace("+psycopg", "+asyncpg")
     engine = create_async_engine(url, connect_args=PSYCOPG_ARGUMENTS)
     inbox = Inbox(NAME, engine, schema=SCHEMA, **INBOX_OPTIONS)
-    register(inbox, handler, task, lambda db, payload, error: run(db, give_up_sql(payload, error)))
+    register(inbox, handler, task, lambda kind, db, *given: run(db, give_up_sql(kind, *given)))
     if CANCEL:
         print(json.dumps(asyncio.run(cancel_all())))
     else:

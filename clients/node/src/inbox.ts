@@ -37,7 +37,7 @@ export interface InboxOptions extends RetryOptions {
   /** Receives warnings, and a line for each message that is not acknowledged. Default: the store's. */
   logger?: Logger;
   /**
-   * Gets each failure that is logged as an error: an event's first and its last, and one of `onGiveUp`. By default,
+   * Gets each failure that is logged as an error: an event's first and its last, and one of a callback. By default,
    * the inbox passes these errors to Sentry, if the application has initialized it.
    */
   onError?: (error: unknown, message: Required<Message>) => unknown;

@@ -4,31 +4,33 @@ import { LEASE_MS, type Run, type Runs } from "./runs.js";
 const RENEWAL_MS = LEASE_MS / 3;
 const RETRY_MS = 1000;
 const TICK_MS = 1000;
-/**
- * This leaves a task five seconds to stop before its lease ends. The lease counts ticks and not time, because
- * code that blocks the event loop delays the renewal, which has not failed then.
- */
-const DOUBT_TICKS = (LEASE_MS - 5000) / TICK_MS;
+/** The task then has the rest of the lease to stop, before another run can begin. */
+const UNRENEWED_MS_MAX = 2 * RENEWAL_MS;
 
 /**
  * Its timers inherit the caller's async context, in which the `around` hook has selected a tenant. They do not keep
  * the process alive for a task that hangs after its worker has stopped.
  */
 export class Lease<Tx> {
+  /** Set while the run's own `finish` has locked the row. */
+  isPaused = false;
   #renewal: NodeJS.Timeout | undefined;
   // This timer is separate, because a renewal can hang.
   readonly #ticker = setInterval(() => this.#tick(), TICK_MS).unref();
-  #unrenewedTicks = 0;
+  // This clock counts only ticks. Code that blocks the event loop delays the renewal, which has not failed then.
+  #clock = 0;
+  #renewedAt: number;
   #hasEnded = false;
   #lastError: unknown;
 
-  /** `onDoubt` may be called more than once. The renewals go on after it, because the code may too. */
+  /** `stop` may be called more than once. The renewals go on after it, because the code may too. */
   constructor(
     private readonly runs: Runs<Tx>,
     private readonly run: Run,
-    private readonly onDoubt: (reason: string, cause?: unknown) => void,
+    private readonly stop: (reason: string, cause?: unknown) => void,
   ) {
-    this.#extended(run.leasedAt);
+    this.#renewedAt = -ageOf(run);
+    this.#renewAfter(RENEWAL_MS - ageOf(run));
   }
 
   /** A renewal that is still running can do no harm, because it needs the run's token in the row. */
@@ -39,31 +41,39 @@ export class Lease<Tx> {
   }
 
   #tick(): void {
-    if (++this.#unrenewedTicks !== DOUBT_TICKS) return;
-    this.onDoubt(`the run could not renew its lease for ${(DOUBT_TICKS * TICK_MS) / 1000} seconds`, this.#lastError);
-  }
-
-  #extended(leasedAt: number): void {
-    this.#lastError = undefined;
-    this.#renewAfter(Math.max(leasedAt + RENEWAL_MS - performance.now(), 0));
+    if (this.isPaused) return;
+    this.#clock += TICK_MS;
+    if (this.#clock - this.#renewedAt < UNRENEWED_MS_MAX) return;
+    this.stop(`the run could not renew its lease for ${UNRENEWED_MS_MAX / 1000} seconds`, this.#lastError);
   }
 
   #renewAfter(delayMs: number): void {
-    this.#renewal = setTimeout(() => void this.#renew(), delayMs).unref();
+    this.#renewal = setTimeout(() => void this.#renew(), Math.max(delayMs, 0)).unref();
   }
 
   async #renew(): Promise<void> {
-    const earlierTicks = this.#unrenewedTicks;
-    const result = await this.runs.renew(this.run).catch((error: unknown) => void (this.#lastError = error));
+    const beganAt = this.#clock;
+    const onError = (error: unknown) => void (this.#lastError = error);
+    const isHeld = this.isPaused ? undefined : await this.runs.renew(this.run).catch(onError);
     if (this.#hasEnded) return;
 
-    if (typeof result === "number") {
-      this.#unrenewedTicks -= earlierTicks;
-      return this.#extended(result);
+    if (isHeld) {
+      this.#renewedAt = beganAt;
+      this.#lastError = undefined;
+      this.#renewAfter(RENEWAL_MS - ageOf(this.run));
+    } else if (isHeld === undefined || this.isPaused) {
+      this.#renewAfter(RETRY_MS);
+    } else {
+      this.end();
+      this.stop("the run has lost its lease to another run");
     }
-    // The run's own `finish` may have deleted the row, and then ends the lease in a moment.
-    if (result !== "taken") return this.#renewAfter(RETRY_MS);
-    this.end();
-    this.onDoubt("the run has lost its lease to another run");
   }
+}
+
+export function needsRenewal(run: Run): boolean {
+  return ageOf(run) >= RENEWAL_MS;
+}
+
+function ageOf({ leasedAt }: Run): number {
+  return performance.now() - leasedAt;
 }

@@ -20,18 +20,33 @@ export interface LimitOptions<Payload, Tx> {
   timeoutMs?: number;
   /**
    * Records the failure in its own transaction, after the last run or a `RejectError`. The dead letter then does
-   * not block its aggregate. If the last run has crashed, `error` is an `UnfinishedRunError`.
+   * not block its aggregate. For a task, it runs only if the task's own code has failed.
    */
-  onGiveUp?: (tx: Tx, payload: Payload, error: unknown) => Promise<unknown>;
+  onGiveUp?: Callback<Payload, Tx>;
 }
 
-export interface Limit<Tx> extends Pick<LimitOptions<unknown, Tx>, "backoffMs" | "onGiveUp"> {
+/** If the process has not seen the last run's error, as after a crash, `error` is an `UnfinishedRunError`. */
+export type Callback<Payload, Tx> = (tx: Tx, payload: Payload, error: unknown) => Promise<unknown>;
+
+export interface TaskLimitOptions<Payload, Tx> extends LimitOptions<Payload, Tx> {
+  /**
+   * Runs in place of `onGiveUp` if the last run has crashed or was stopped, or its `finish` has failed. The provider
+   * may then have acted. Without this callback, the event's dead letter blocks its aggregate.
+   */
+  onUnknownOutcome?: Callback<Payload, Tx>;
+}
+
+export interface Limit<Tx> extends Pick<TaskLimitOptions<unknown, Tx>, "backoffMs" | "onGiveUp" | "onUnknownOutcome"> {
   attempts: number;
 }
 
 /** Checks the options. Returns `undefined` for a handler whose attempts consign counts. */
-export function readLimit<Tx>(type: string, options: LimitOptions<unknown, Tx>, isTask: boolean): Limit<Tx> | undefined {
-  const { attempts, backoffMs, timeoutMs, onGiveUp } = options;
+export function readLimit<Tx>(
+  type: string,
+  options: TaskLimitOptions<unknown, Tx>,
+  isTask: boolean,
+): Limit<Tx> | undefined {
+  const { attempts, backoffMs, timeoutMs, onGiveUp, onUnknownOutcome } = options;
   if (attempts !== undefined && !(Number.isSafeInteger(attempts) && attempts >= 1)) {
     throw new RangeError(`attempts of "${type}" is ${attempts}, but must be a whole number of at least 1`);
   }
@@ -41,12 +56,16 @@ export function readLimit<Tx>(type: string, options: LimitOptions<unknown, Tx>, 
   if (backoffMs !== undefined && typeof backoffMs !== "function") {
     throw new TypeError(`backoffMs of "${type}" must be a function, such as (failedRuns) => 5000 * failedRuns`);
   }
-  if (onGiveUp !== undefined && typeof onGiveUp !== "function") {
-    throw new TypeError(`onGiveUp of "${type}" must be a function of tx, the payload and the error`);
+  for (const [name, callback] of Object.entries({ onGiveUp, onUnknownOutcome })) {
+    if (callback === undefined || typeof callback === "function") continue;
+    throw new TypeError(`${name} of "${type}" must be a function of tx, the payload and the error`);
+  }
+  if (onUnknownOutcome && !isTask) {
+    throw new TypeError(`onUnknownOutcome of "${type}" needs a task, because a failed handler rolls back: use onGiveUp`);
   }
 
   if (!isTask && !attempts && !backoffMs && !onGiveUp) return undefined;
-  return { attempts: attempts ?? DEFAULT_ATTEMPTS, backoffMs, onGiveUp };
+  return { attempts: attempts ?? DEFAULT_ATTEMPTS, backoffMs, onGiveUp, onUnknownOutcome };
 }
 
 /** Returns the delay after a failed run. If the application's function fails, this calls `onFault`. */

@@ -27,6 +27,12 @@ export function pushAttempt({ headers }: Message): number | undefined {
   return /^[1-9]\d{0,9}$/.test(text) ? Number(text) : undefined;
 }
 
+/** Returns the time of the event's latest requeue in microseconds, or 0. */
+export function requeueTime({ headers }: Message): number {
+  const text = headers?.["consign-requeued"] ?? "";
+  return /^\d{1,16}$/.test(text) ? Number(text) : 0;
+}
+
 /** Only these two failures of a pushed event are logged as errors, so that retries do not flood a tracker. */
 export function isFirstOrLastPush(message: Message): boolean {
   return pushAttempt(message) === 1 || message.headers?.["consign-last-attempt"] === "true";

@@ -4,7 +4,7 @@ import { PAYLOAD_BYTES_MAX } from "./event.js";
 import { Identity, type KeyOptions, parseWithoutRounding, withOutbox } from "./identity.js";
 import { explainIdleEnd } from "./idle.js";
 import { decode } from "./json.js";
-import { type Limit, type LimitOptions, readLimit } from "./limit.js";
+import { type Limit, type LimitOptions, readLimit, type TaskLimitOptions } from "./limit.js";
 import { type Marker, PUSHED_SUFFIX } from "./markers.js";
 import { checkId, type DeliveredMessage, type Message, nameMessage, pushAttempt, quote } from "./message.js";
 import { ExplainedError } from "./reasons.js";
@@ -16,7 +16,7 @@ import type { BoundTask, Task } from "./task.js";
 /** Makes the business change in `tx`, which stops working when the handler returns or throws. */
 export type Handler<Tx, Payload> = (tx: Tx, payload: Payload, message: DeliveredMessage) => Promise<unknown>;
 
-export interface TaskOptions<Payload, Tx = unknown> extends KeyOptions, LimitOptions<Payload, Tx> {
+interface CommonOptions<Payload, Tx> extends KeyOptions, LimitOptions<Payload, Tx> {
   /** Validates the parsed JSON, as a zod schema does. If it throws, the message is rejected. */
   schema?: { parse(payload: unknown): Payload };
   /** Default: the inbox's. */
@@ -27,7 +27,9 @@ export interface TaskOptions<Payload, Tx = unknown> extends KeyOptions, LimitOpt
   optionalFingerprint?: boolean;
 }
 
-export interface HandlerOptions<Payload, Tx = unknown> extends TaskOptions<Payload, Tx> {
+export interface TaskOptions<Payload, Tx = unknown> extends CommonOptions<Payload, Tx>, TaskLimitOptions<Payload, Tx> {}
+
+export interface HandlerOptions<Payload, Tx = unknown> extends CommonOptions<Payload, Tx> {
   /** Says that the handler may succeed without using its transaction. */
   optionalTransaction?: boolean;
 }

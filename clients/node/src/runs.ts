@@ -1,103 +1,75 @@
-// Counts the runs of a task, or of a handler with a limit, in a row of consign_progress for each unfinished key.
-//
-//   consumer_name  NAME:runs
-//   aggregate      the business key
-//   version        the number of runs that have begun
-//   updated_at     the end of the running run's lease, on the database's clock
-//   state          running:TOKEN  set by `begin`; only the run with that token renews or ends it
-//                  failed         the last run has ended, and another one may begin
-//                  ending         no further run may begin, but the give-up callback has not committed, or consign
-//                                 may have missed the answer
-//                  given up       committed together with the callback
-//
-// Every statement finds the row by its primary key. The Python package uses the same rows.
+// The rows of the task protocol, which count the runs of a key and keep two of them apart.
+// clients/tasks/README.md describes the protocol.
 import { randomBytes } from "node:crypto";
+import type { Statement, Value } from "./driver.js";
 import { isAccessDenied, isMissingTable } from "./errors.js";
+import { MARKER_LOST } from "./marker-statements.js";
 import type { Marker, Markers } from "./markers.js";
 import { ExplainedError } from "./reasons.js";
+import { STATEMENTS } from "./run-statements.js";
 import type { Begin, Work } from "./scope.js";
 import type { Store } from "./store.js";
 
+/** The statements have the same length. */
 export const LEASE_MS = 15_000;
-const RUNNING = "running:";
+/** A token follows, which identifies the run. */
+export const RUNNING = "running:";
 
-const OF_KEY = "consumer_name = ? AND aggregate = ?";
-const DELETE = `DELETE FROM @consign_progress WHERE ${OF_KEY}`;
+type StatementName = keyof typeof STATEMENTS.postgres;
+type Values = Readonly<Record<string, Value>>;
 
-const INSERT = "INSERT INTO @consign_progress (consumer_name, aggregate, version, state, updated_at)";
+/** The state of a key that no run holds. */
+export type State = "failed" | "ending" | "unknown" | "given up";
 
-function statements(now: string, leaseEnd: string, deleteGuard: string) {
-  // One column of text, because libraries return numbers and booleans in different types.
-  const row = `CONCAT(version, ',', CASE WHEN updated_at > ${now} THEN 'live' ELSE 'ended' END, ',', state)`;
-  return {
-    firstRun: `?, ?, 1, ?, ${leaseEnd}`,
-    row,
-    select: `SELECT ${row} FROM @consign_progress WHERE ${OF_KEY}`,
-    start: `UPDATE @consign_progress SET version = ?, state = ?, updated_at = ${leaseEnd} WHERE ${OF_KEY}`,
-    renew: `UPDATE @consign_progress SET updated_at = ${leaseEnd} WHERE ${OF_KEY} AND state = ?`,
-    end: `UPDATE @consign_progress SET version = ?, state = ?, updated_at = ${now} WHERE ${OF_KEY}`,
-    deleteWithMarker: DELETE + deleteGuard,
-  };
-}
+/** Why a step has changed nothing: the key has a marker, or belongs to another push. */
+export type Obstacle = "marked" | "busy";
 
-const STATEMENTS = {
-  postgres: statements(
-    "clock_timestamp()",
-    `clock_timestamp() + INTERVAL '${LEASE_MS / 1000} seconds'`,
-    // At a stricter level, a renewal after the transaction's snapshot would make the DELETE fail.
-    " AND current_setting('transaction_isolation') = 'read committed'",
-  ),
-  mysql: statements("UTC_TIMESTAMP(6)", `UTC_TIMESTAMP(6) + INTERVAL ${LEASE_MS / 1000} SECOND`, ""),
-};
-
-const POSTGRES_INSERT = `${INSERT} SELECT ${STATEMENTS.postgres.firstRun}
-  WHERE NOT EXISTS (SELECT FROM @consign_progress WHERE ${OF_KEY})
-  ON CONFLICT DO NOTHING RETURNING ${STATEMENTS.postgres.row}`;
-// INSERT IGNORE would take a shared lock, with which two pushes keep each other from locking the row.
-const MYSQL_INSERT = `${INSERT} VALUES (${STATEMENTS.mysql.firstRun}) ON DUPLICATE KEY UPDATE version = version`;
-
-/** The database cannot count runs until an operator acts. */
-class RunsTableError extends ExplainedError {
-  override name = "RunsTableError";
+/** What a push asks for. */
+export interface Request {
+  marker: Marker;
+  attempts: number;
+  isTask: boolean;
+  /** The relay's count of the attempts. */
+  pushAttempt: number | undefined;
+  /** The time of the event's latest requeue, or 0. */
+  requeued: number;
+  /** Applies unless an earlier run of the key has stored one. */
+  idempotencyKey: string;
 }
 
 export interface Run {
   marker: Marker;
   /** From 1. */
   number: number;
-  /** The row's state while this run holds the lease. */
+  /** The row has this state for as long as the key belongs to this run. */
   state: string;
+  idempotencyKey: string;
   /** A time of `performance.now()` that is not later than the start of the lease. */
   leasedAt: number;
+  hasDeletedRows?: boolean;
+  /** A task has begun its `finish`, or was stopped. Its failure then says nothing about its call. */
+  mayHaveSucceeded?: boolean;
 }
 
-export type Start =
-  | { kind: "run"; run: Run }
-  /** The key has a marker. */
-  | { kind: "marked" }
-  /** Another push is working on the key. */
-  | { kind: "busy" }
-  | { kind: "given up" }
-  /** No run may begin. `after` is the row's earlier state. */
-  | { kind: "used up"; runs: number; after: "running" | "failed" | "ending" };
-
-/** What becomes of the row after a run without success. `returned` does not count the run. */
-export type End = "failed" | "returned" | "ending" | "deleted";
+/** No further run may begin. */
+export interface Ended {
+  state: Exclude<State, "failed">;
+  earlierState: string;
+}
 
 interface Row {
   runs: number;
-  hasLease: boolean;
   state: string;
+  hasLease: boolean;
 }
 
-function parseRow(text: string): Row {
-  const [runs, lease, state = ""] = text.split(",");
-  return { runs: Number(runs), hasLease: lease === "live" && state.startsWith(RUNNING), state };
+/** The database cannot count runs until an operator acts. */
+class RunsTableError extends ExplainedError {
+  override name = "RunsTableError";
 }
 
 export class Runs<Tx> {
-  readonly #name: string;
-  readonly #sql: ReturnType<typeof statements>;
+  readonly #names: Values;
   readonly #begin: Begin<Tx>;
 
   constructor(
@@ -105,33 +77,27 @@ export class Runs<Tx> {
     private readonly markers: Markers<Tx>,
     consumer: string,
   ) {
-    this.#name = `${consumer}:runs`;
-    this.#sql = STATEMENTS[store.driver.dialect];
+    const runsName = `${consumer}:runs`;
+    this.#names = { runs_name: runsName, new_runs_name: runsName, call_name: `${consumer}:runs:call` };
     // At this level, a read after the row's lock sees the latest marker, and MySQL locks no gap.
     this.#begin = store.beginUntimed(store.canIsolate ? "read committed" : undefined);
   }
 
-  /** Counts a run and takes the lease, if a run may begin. `startsOver` forgets earlier runs, as after `dead requeue`. */
-  async begin(marker: Marker, limit: { attempts: number; startsOver: boolean }): Promise<Start> {
-    const decide = async (tx: Tx): Promise<Start> => {
-      const running = RUNNING + randomBytes(16).toString("hex");
-      const first = { marker, number: 1, state: running, leasedAt: performance.now() };
-      const row = await this.#lockOrInsert(tx, first);
-      if (!row) return { kind: "busy" };
-      if (await this.#deleteIfMarked(tx, marker)) return { kind: "marked" };
-      if (row.state === running) return { kind: "run", run: first };
-      if (row.hasLease) return { kind: "busy" };
+  /** Counts a run and takes the key's lease, if a run may begin. */
+  async begin(request: Request): Promise<Run | Ended | Obstacle> {
+    const { marker, idempotencyKey } = request;
+    const decide = async (tx: Tx): Promise<Run | Ended | Obstacle> => {
+      const state = RUNNING + randomBytes(16).toString("hex");
+      const first = { marker, number: 1, state, idempotencyKey, leasedAt: performance.now() };
+      const row = await this.#insertOrLock(tx, first);
+      if (!row) return "busy";
+      if (await this.#deleteIfMarked(tx, marker)) return "marked";
 
-      const { runs, state } = limit.startsOver ? { runs: 0, state: "failed" } : row;
-      if (state === "given up") return { kind: "given up" };
-      if (state === "ending" || runs >= limit.attempts) {
-        await this.#write(tx, marker, runs, "ending");
-        return { kind: "used up", runs, after: state === "ending" || state === "failed" ? state : "running" };
+      if (row.state === state) {
+        await this.#writeCall(tx, first, request.requeued);
+        return first;
       }
-
-      const run = { ...first, number: runs + 1, leasedAt: performance.now() };
-      await this.store.query(tx, this.#sql.start, [run.number, run.state, ...this.#key(marker)]);
-      return { kind: "run", run };
+      return row.hasLease ? "busy" : this.#beginAgain(tx, request, row, state);
     };
 
     try {
@@ -141,106 +107,131 @@ export class Runs<Tx> {
     }
   }
 
-  /**
-   * Extends the lease, and returns a time like `leasedAt`. Returns `taken` if the row has another state, and
-   * `deleted` if the key is done.
-   */
-  renew({ marker, state }: Run): Promise<number | "taken" | "deleted"> {
-    return this.#begin(async (tx) => {
-      const leasedAt = performance.now();
-      await this.store.query(tx, this.#sql.renew, [...this.#key(marker), state]);
+  async #beginAgain(tx: Tx, request: Request, row: Row, runState: string): Promise<Run | Ended> {
+    const { marker } = request;
+    const [call] = await this.#query(tx, "read_call", marker);
+    const [seenRequeue = "0", idempotencyKey = request.idempotencyKey] = call?.split(",") ?? [];
+    const startsAnew = request.pushAttempt === 1 || request.requeued > Number(seenRequeue);
+    const { runs, state } = startsAnew ? { runs: 0, state: "failed" } : row;
 
-      const row = await this.#read(tx, marker);
-      if (!row) return "deleted";
-      return row.state === state ? leasedAt : "taken";
-    });
-  }
-
-  /**
-   * Locks the row until `tx` ends, which keeps other runs away as a lease does, but needs no second connection.
-   * Returns false if another run has begun.
-   */
-  async hold(tx: Tx, { marker, state }: Run): Promise<boolean> {
-    return (await this.#read(tx, marker, " FOR UPDATE"))?.state === state;
-  }
-
-  /** Runs `work` in the marker's transaction, as `Markers.apply` does, and deletes the row. */
-  async finish({ marker }: Run, begin: Begin<Tx>, work: Work<Tx, unknown>): Promise<boolean> {
-    const { driver } = this.store;
-    let deleted: number | undefined;
-    const hasRun = await this.markers.apply(marker, begin, false, async (tx) => {
-      await work(tx);
-      // This comes last, because the row's lock would hold up a task's renewals.
-      deleted = await driver.execute?.(tx, this.store.render(this.#sql.deleteWithMarker), this.#key(marker));
-    });
-
-    // The marker has committed, so a row that remains is harmless.
-    if (!deleted) await this.#begin((tx) => this.store.query(tx, DELETE, this.#key(marker))).catch(() => {});
-    return hasRun;
-  }
-
-  /** Ends a run without success, unless the key has a marker, as after a lost COMMIT, or the lease was lost. */
-  end({ marker, number, state }: Run, end: End): Promise<"ended" | "marked" | "lost"> {
-    return this.#begin(async (tx) => {
-      const row = await this.#read(tx, marker, " FOR UPDATE");
-      if (await this.#deleteIfMarked(tx, marker)) return "marked";
-      if (row?.state !== state) return "lost";
-
-      if (end === "returned") await this.#write(tx, marker, number - 1, "failed");
-      else await this.#write(tx, marker, number, end);
-      return "ended";
-    });
-  }
-
-  /** Commits the callback together with the state `given up`. The row's lock lets only one push do that. */
-  giveUp(marker: Marker, begin: Begin<Tx>, callback: Work<Tx, unknown>): Promise<"given up" | "marked" | "busy"> {
-    return begin(async (tx) => {
-      const row = await this.#read(tx, marker, " FOR UPDATE");
-      if (await this.#deleteIfMarked(tx, marker)) return "marked";
-      if (row?.state !== "ending") return row?.state === "given up" ? "given up" : "busy";
-
-      await callback(tx);
-      await this.#write(tx, marker, row.runs, "given up");
-      return "given up";
-    });
-  }
-
-  /**
-   * Inserts the row of the `first` run unless the key has a row. Does not wait for that row's lock, because each
-   * repeated push would keep a connection while a handler or a callback hangs. Returns `undefined` if another push
-   * has locked or deleted the row.
-   */
-  async #lockOrInsert(tx: Tx, { marker, state }: Run): Promise<Row | undefined> {
-    const key = this.#key(marker);
-    // An INSERT would wait for a locked row, so both databases look first. MySQL's subquery could take locks.
-    if (this.store.driver.dialect === "postgres") {
-      const [inserted] = await this.store.query(tx, POSTGRES_INSERT, [...key, state, ...key]);
-      if (inserted) return parseRow(inserted);
-    } else if (!(await this.#read(tx, marker))) {
-      await this.store.query(tx, MYSQL_INSERT, [...key, state]);
+    if (state === "ending" || state === "unknown" || state === "given up") return { state, earlierState: state };
+    if (runs >= request.attempts) {
+      const ended: Ended = { state: request.isTask ? "unknown" : "ending", earlierState: state };
+      await this.#query(tx, "end_run", marker, { runs, state: ended.state });
+      return ended;
     }
-    return this.#read(tx, marker, " FOR UPDATE SKIP LOCKED");
+
+    const run = { marker, number: runs + 1, state: runState, idempotencyKey, leasedAt: performance.now() };
+    await this.#query(tx, "start_run", marker, { runs: run.number, state: run.state });
+    await this.#writeCall(tx, run, Math.max(request.requeued, Number(seenRequeue)));
+    return run;
   }
 
-  /** Call this with the row's lock. `finish` holds that lock until its marker is visible. */
+  /** Returns false if the run has lost the key. */
+  async renew(run: Run): Promise<boolean> {
+    const { marker, state } = run;
+    const [leasedAt, row] = await this.#begin(async (tx) => {
+      const beganAt = performance.now();
+      await this.#query(tx, "renew_run", marker, { state });
+      return [beganAt, await this.#readRun(tx, "read_run", marker)] as const;
+    });
+    run.leasedAt = leasedAt;
+    return row?.state === state;
+  }
+
+  /**
+   * Deletes the rows in a handler's transaction, whose lock then replaces the lease. Returns false if the run has lost
+   * the key.
+   */
+  async take(tx: Tx, run: Run): Promise<boolean> {
+    if ((await this.#readRun(tx, "lock_run", run.marker))?.state !== run.state) return false;
+    await this.#query(tx, "delete_rows", run.marker);
+    run.hasDeletedRows = true;
+    return true;
+  }
+
+  /** If this deletes the rows, their lock replaces the lease until the transaction ends. */
+  async deleteInFinish(tx: Tx, run: Run): Promise<void> {
+    for (const { sql, values } of this.#bind("delete_rows_in_finish", run.marker)) {
+      const count = await this.store.driver.execute?.(tx, this.store.render(sql), values);
+      run.hasDeletedRows ||= Boolean(count);
+    }
+  }
+
+  /** Deletes the rows of a key that has a marker. */
+  async forget(marker: Marker): Promise<void> {
+    await this.#begin((tx) => this.#query(tx, "delete_rows", marker));
+  }
+
+  /** Records a run without success. After a COMMIT whose reply was lost, its key has a marker. */
+  end(run: Run, state: State, counts: boolean): Promise<Obstacle | undefined> {
+    const { marker, number } = run;
+    return this.#begin(async (tx) => {
+      const row = await this.#readRun(tx, "lock_run", marker);
+      if (await this.#deleteIfMarked(tx, marker)) return "marked";
+      if (row?.state !== run.state) return "busy";
+
+      await this.#query(tx, "end_run", marker, { runs: counts ? number : number - 1, state });
+      return undefined;
+    });
+  }
+
+  /** Commits the callback together with the state `given up`, if the key still has `state`. */
+  giveUp(marker: Marker, state: State, begin: Begin<Tx>, callback: Work<Tx, unknown>): Promise<Obstacle | undefined> {
+    return begin(async (tx) => {
+      const row = await this.#readRun(tx, "lock_run", marker);
+      if (await this.#deleteIfMarked(tx, marker)) return "marked";
+      if (row?.state !== state) return "busy";
+
+      await this.#query(tx, "end_run", marker, { runs: row.runs, state: "given up" });
+      await callback(tx);
+
+      // If the callback has caught an error, COMMIT can report success for a rolled-back transaction.
+      if ((await this.#readRun(tx, "read_run", marker))?.state !== "given up") throw new Error(MARKER_LOST);
+      return undefined;
+    });
+  }
+
+  /** Inserts the first run's row, unless the key has one. Returns `undefined` if another push has locked it. */
+  async #insertOrLock(tx: Tx, { marker, state }: Run): Promise<Row | undefined> {
+    const insert = () => this.#query(tx, "insert_run", marker, { state });
+    if (this.store.driver.dialect === "postgres") {
+      if ((await insert()).length > 0) return { runs: 1, state, hasLease: true };
+    } else if (!(await this.#readRun(tx, "read_run", marker))) {
+      await insert();
+    }
+    return this.#readRun(tx, "try_lock_run", marker);
+  }
+
+  /** Needs the run row's lock. Without it, another run could commit its marker after this read. */
   async #deleteIfMarked(tx: Tx, marker: Marker): Promise<boolean> {
     const isMarked = await this.markers.exists(tx, marker);
-    if (isMarked) await this.store.query(tx, DELETE, this.#key(marker));
+    if (isMarked) await this.#query(tx, "delete_rows", marker);
     return isMarked;
   }
 
-  async #read(tx: Tx, marker: Marker, lock = ""): Promise<Row | undefined> {
-    const [text] = await this.store.query(tx, this.#sql.select + lock, this.#key(marker));
-    return text ? parseRow(text) : undefined;
+  async #readRun(tx: Tx, name: StatementName, marker: Marker): Promise<Row | undefined> {
+    const [text] = await this.#query(tx, name, marker);
+    if (!text) return undefined;
+    const [runs, lease, state = ""] = text.split(",");
+    return { runs: Number(runs), state, hasLease: lease === "live" && state.startsWith(RUNNING) };
   }
 
-  async #write(tx: Tx, marker: Marker, runs: number, state: "failed" | "ending" | "given up" | "deleted") {
-    if (state === "deleted") await this.store.query(tx, DELETE, this.#key(marker));
-    else await this.store.query(tx, this.#sql.end, [runs, state, ...this.#key(marker)]);
+  async #writeCall(tx: Tx, { marker, idempotencyKey }: Run, requeued: number): Promise<void> {
+    await this.#query(tx, "write_call", marker, { requeued, idempotency_key: idempotencyKey });
   }
 
-  #key({ key }: Marker): string[] {
-    return [this.#name, key];
+  async #query(tx: Tx, name: StatementName, marker: Marker, own?: Values): Promise<(string | null)[]> {
+    const cells = [];
+    for (const { sql, values } of this.#bind(name, marker, own)) cells.push(...(await this.store.query(tx, sql, values)));
+    return cells;
+  }
+
+  #bind(name: StatementName, { key }: Marker, own?: Values): Statement[] {
+    const named: Values = { ...this.#names, key, new_key: key, ...own };
+    return STATEMENTS[this.store.driver.dialect][name].map(({ sql, parameters }) => {
+      return { sql, values: parameters.map((parameter) => named[parameter] ?? null) };
+    });
   }
 
   #explain(cause: unknown): unknown {

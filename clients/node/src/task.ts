@@ -40,6 +40,8 @@ export type BoundTask<Tx> = (job: Job<Tx>) => Promise<unknown>;
 export interface TaskRun<Tx> extends Pick<Job<Tx>, "idempotencyKey" | "attempt" | "signal" | "message"> {
   /** Runs the work in the marker's transaction, and returns false for a duplicate. */
   commit(work: Work<Tx, unknown>): Promise<boolean>;
+  /** Called when a task ends that has used the signal, if that has aborted. */
+  onStopped?(): void;
 }
 
 /** Throws if the run has failed. */
@@ -77,6 +79,7 @@ export async function runTask<Tx>(task: BoundTask<Tx>, run: TaskRun<Tx>): Promis
     late = { error };
   }
   hasEnded = true;
+  if (usesSignal && signal.aborted) run.onStopped?.();
 
   if (finished) {
     const hasRun = await finished.catch((error: unknown) => {

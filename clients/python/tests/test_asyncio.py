@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import threading
 from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from functools import wraps
@@ -194,6 +195,35 @@ async def test_task_is_cancelled_at_its_timeout_and_the_reason_says_where() -> N
 
 
 @in_event_loop
+async def test_cancelled_task_keeps_its_key_until_its_thread_has_ended() -> None:
+    sale, inbox = Sale(), Inbox("billing", engine, schema=SCHEMA)
+    loop, cancelled, released = asyncio.get_running_loop(), asyncio.Event(), threading.Event()
+    calls: list[int] = []
+
+    def send(job: AsyncJob) -> None:
+        calls.append(job.attempt)
+        loop.call_soon_threadsafe(job._signal_stop, "the timeout")
+        released.wait(120)
+
+    @inbox.task("Sold", key="{id}")
+    async def mail(_: object, job: AsyncJob) -> None:
+        try:
+            await asyncio.gather(asyncio.to_thread(send, job))
+        finally:
+            cancelled.set()
+
+    first = asyncio.create_task(push(inbox, sale))
+    await cancelled.wait()
+    try:
+        # Each push gives the first one time to record its end.
+        assert [(await push(inbox, sale))[1] for _ in range(3)] == [b"another run holds the key"] * 3
+    finally:
+        released.set()
+
+    assert (b"the timeout" in (await first)[1], calls) == (True, [1])
+
+
+@in_event_loop
 async def test_timeout_does_not_cancel_a_finish() -> None:
     sessions = async_scoped_session(async_sessionmaker(engine), asyncio.current_task)
     sale, inbox = Sale(), Inbox("billing", sessions, schema=SCHEMA)
@@ -214,8 +244,7 @@ async def test_timeout_just_before_a_finish_does_not_cancel_it() -> None:
 
     @inbox.task("Sold", key="{id}")
     async def store(payload: dict[str, str], job: AsyncJob) -> None:
-        job._signal_stop("the timeout")
-        await asyncio.sleep(0)  # the loop schedules the cancellation, but resumes this task first
+        job._signal_stop("the timeout")  # the loop has not delivered the cancellation yet
         async with job.finish() as db:
             await bill(db, payload)
 

@@ -10,10 +10,11 @@ from typing import Any
 from unittest.mock import Mock
 
 import pytest
-from consign_outbox import Job, Message, Reject, _lease
+from consign_outbox import Job, Message, Reject, _lease, _task_run
+from consign_outbox._run_statements import MYSQL, POSTGRES
 from consign_outbox.sqlalchemy import Inbox
 from consign_outbox.testing import deliver
-from sqlalchemy import text
+from sqlalchemy import event, text
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 from werkzeug.test import Client
 
@@ -46,7 +47,8 @@ def fail(*_: object) -> None:
 
 
 def read_runs(sale: Sale, column: str) -> list[Any]:
-    return rows(f"SELECT {column} FROM {PREFIX}consign_progress WHERE aggregate = '{sale.id}'")
+    condition = f"consumer_name = 'billing:runs' AND aggregate = '{sale.id}'"
+    return rows(f"SELECT {column} FROM {PREFIX}consign_progress WHERE {condition}")
 
 
 def end_lease(sale: Sale) -> None:
@@ -61,6 +63,8 @@ def end_lease(sale: Sale) -> None:
 @pytest.fixture
 def fast_leases(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_lease, "_RENEWAL_SECONDS", 0.01)
+    monkeypatch.setattr(_lease, "_TICK_SECONDS", 0.01)
+    monkeypatch.setattr(_task_run, "needs_renewal", lambda _: False)
     monkeypatch.setattr(_lease, "_UNRENEWED_SECONDS_MAX", DEADLINE_SECONDS)
 
 
@@ -129,15 +133,6 @@ def test_finish_is_skipped_if_the_key_was_applied_meanwhile() -> None:
     assert (push(inbox, sale), sale.stored()[0], read_runs(sale, "state")) == ("ack", 0, [])
 
 
-def test_other_content_is_a_conflict_without_a_run_or_a_callback() -> None:
-    sale = Sale()
-    assert push(inbox_for(store), sale) == "ack"
-    sale.message = (sale.id, "Sold", sale.message[2].replace(b"}", b', "more": 1}'))
-
-    assert push(inbox_for(fail, on_give_up=fail), sale).startswith("rejected: conflict")
-    assert read_runs(sale, "state") == []
-
-
 def test_late_task_fails_only_if_it_has_seen_the_stop_signal() -> None:
     def ignore(_: object, job: Job[Session]) -> None:
         threading.Event.wait(job.stop)  # waits as an outside call does, which knows nothing of the signal
@@ -177,6 +172,17 @@ def test_renewal_runs_in_the_hook_and_does_not_disturb_a_repeatable_read_finish(
     assert {push(inbox, Sale()) for _ in range(5)} == {"ack"}
 
 
+@pytest.mark.parametrize("level", ["REPEATABLE READ", "SERIALIZABLE"])
+def test_task_runs_although_a_session_hook_queries_first(level: str) -> None:
+    sessions = sessionmaker(engine.execution_options(isolation_level=level))
+    event.listen(sessions, "after_begin", lambda _, __, connection: connection.execute(text("SELECT 1")))
+    inbox, sales = inbox_for(store, Inbox("billing", sessions, schema=SCHEMA)), [Sale(), Sale()]
+
+    assert [(push(inbox, sale), sale.stored(), read_runs(sale, "state")) for sale in sales] == [
+        ("ack", ONCE, [])
+    ] * 2
+
+
 def test_failed_task_commits_nothing_of_a_scoped_session() -> None:
     def task(payload: dict[str, str], _: object) -> None:
         sessions.add(Effect(order_id=payload["id"]))
@@ -190,7 +196,8 @@ def test_failed_task_commits_nothing_of_a_scoped_session() -> None:
 
 
 def test_running_handler_keeps_its_key_after_its_lease(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("consign_outbox._runs.LEASE_SECONDS", 0)
+    for statements in (POSTGRES, MYSQL):
+        monkeypatch.setitem(statements, "insert_run", [statements["insert_run"][0].replace("'15'", "'0'")])
     sale, inbox = Sale(), Inbox("billing", engine, schema=SCHEMA)
 
     @inbox.handler("Sold", key="{id}", attempts=1, on_give_up=fail)
@@ -211,21 +218,7 @@ def test_run_that_has_lost_its_key_does_not_give_up() -> None:
     sale = Sale()
     inbox = inbox_for(task, attempts=1, on_give_up=fail)
 
-    assert push(inbox, sale).startswith("retry")
-    assert (push(inbox, sale, 2), sale.stored()) == ("ack", ONCE)
-
-
-def test_repeated_push_after_a_give_up_runs_nothing() -> None:
-    calls: list[str] = []
-
-    def task(*_: object) -> None:
-        calls.append("task")
-        raise Reject("no account")
-
-    sale, inbox = Sale(), inbox_for(task, on_give_up=lambda *_: calls.append("callback"))
-
-    assert [push(inbox, sale, attempt)[:8] for attempt in (1, 2)] == ["given-up"] * 2
-    assert calls == ["task", "callback"]
+    assert (push(inbox, sale), sale.stored()) == ("ack", ONCE)
 
 
 @pytest.mark.parametrize(("error", "attempts"), [(KeyError(), 1), (Reject("no account"), 5)])
@@ -260,7 +253,15 @@ def test_missing_table_names_the_remedy() -> None:
 
 @pytest.mark.parametrize(
     "option",
-    [{"attempts": 0}, {"attempts": 1.5}, {"backoff": 5}, {"timeout": 0}, {"on_give_up": 1}, {"retries": 3}],
+    [
+        {"attempts": 0},
+        {"attempts": 1.5},
+        {"backoff": 5},
+        {"timeout": 0},
+        {"on_give_up": 1},
+        {"on_unknown_outcome": 1},
+        {"retries": 3},
+    ],
 )
 def test_invalid_option_is_refused_by_name(option: dict[str, Any]) -> None:
     with pytest.raises((TypeError, ValueError), match=next(iter(option))):

@@ -34,6 +34,7 @@ interface Settings extends Pick<HandlerOptions<Payload>, "key" | "fingerprint" |
   task?: boolean;
   backoffMs?: number[];
   onGiveUp?: boolean;
+  onUnknownOutcome?: boolean;
 }
 
 class ProviderError extends Error {}
@@ -93,18 +94,19 @@ function register<Tx>(inbox: Inbox<Tx>, library: Library<Tx>, type: string, sett
     await execute(tx, sql ?? []);
     if (emit) await inbox.store.emit(tx, { type: emit, payload: {} });
   };
-  const giveUp = (tx: Tx, { give_up_sql = [] }: Payload, error: unknown) =>
-    execute(tx, give_up_sql.map((sql) => sql.replace("{error}", String(classOf(error)))));
+  const giveUp = (callback: string) => (tx: Tx, { give_up_sql = [] }: Payload, error: unknown) =>
+    execute(tx, give_up_sql.map((sql) => sql.replace("{callback}", callback).replace("{error}", String(classOf(error)))));
 
-  const { task, backoffMs, onGiveUp, ...plain } = settings;
+  const { task, backoffMs, onGiveUp, onUnknownOutcome, ...plain } = settings;
   const options: HandlerOptions<Payload, Tx> = {
     ...plain,
     backoffMs: backoffMs && ((failedRuns) => backoffMs[Math.min(failedRuns, backoffMs.length) - 1]),
-    onGiveUp: onGiveUp ? giveUp : undefined,
+    onGiveUp: onGiveUp ? giveUp("give up") : undefined,
   };
 
   if (task) {
-    inbox.task(type, options, async (payload, job) => {
+    const taskOptions = { ...options, onUnknownOutcome: onUnknownOutcome ? giveUp("unknown") : undefined };
+    inbox.task(type, taskOptions, async (payload, job) => {
       const { before } = payload;
       if (before) await inbox.store.transaction((tx) => execute(tx, before));
       const call = { attempt: job.attempt, idempotency_key: job.idempotencyKey };

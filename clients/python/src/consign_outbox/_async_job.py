@@ -1,10 +1,13 @@
-"""One run of a task that is a coroutine. As with handlers, the package's own code runs in a greenlet."""
+"""One run of a task that is a coroutine.
+
+The package's own code is synchronous. It runs in a greenlet, as SQLAlchemy's does, where `_await` waits for a
+coroutine. `greenlet_spawn` leads the other way.
+"""
 
 import asyncio
 import inspect
-import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager
 from typing import cast
 
 from sqlalchemy import util
@@ -12,12 +15,15 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_session
 from sqlalchemy.orm import Session
 
 from ._driver import require_has_run
-from ._job import BaseJob, Value
+from ._executor_calls import ExecutorCalls
+from ._job import BaseJob
 from ._registration import Delivery
 from ._result import RunFailed
 
 # SQLAlchemy 2.1 has renamed this function.
 _await = util.await_ if hasattr(util, "await_") else util.await_only
+# An event loop keeps only weak references to its tasks.
+_background_tasks: set[asyncio.Task[None]] = set()
 
 
 def await_coroutine(returned: object) -> object:
@@ -27,20 +33,44 @@ def await_coroutine(returned: object) -> object:
     return _await(returned)
 
 
+class _Greenlets:
+    """The `Background` in an event loop."""
+
+    def __init__(self) -> None:
+        self._closed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+
+    def start(self, function: Callable[[], None]) -> None:
+        task = asyncio.create_task(util.greenlet_spawn(function))
+        _background_tasks.add(task)
+        task.add_done_callback(_background_tasks.discard)
+
+    def wait(self, seconds: float) -> bool:
+        _await(asyncio.wait([self._closed], timeout=seconds))
+        return not self._closed.done()
+
+    def close(self) -> None:
+        self._closed.set_result(None)
+
+
 class AsyncJob(BaseJob[Session]):
     """The second argument of a task.
 
     The task is cancelled at its timeout, or when its lease is lost, but not while it is inside `finish`.
     """
 
+    _background_class = _Greenlets
+
     def __init__(
-        self, consumer: str, delivery: Delivery, open_finish: Callable[[], AbstractContextManager[Session]]
+        self,
+        delivery: Delivery,
+        idempotency_key: str,
+        open_finish: Callable[[], AbstractContextManager[Session]],
     ) -> None:
-        super().__init__(consumer, delivery, open_finish)
-        self._loop = asyncio.get_running_loop()
-        # Exists while the task's code runs.
+        super().__init__(delivery, idempotency_key, open_finish)
+        self._executor_calls = ExecutorCalls()
+        # Its expiry cancels the task's code. It exists while that code runs.
         self._scope: asyncio.Timeout | None = None
-        self._should_stop = False
+        self._was_cancelled = False
         self._is_finishing = False
 
     def finish(self) -> AbstractAsyncContextManager[AsyncSession]:
@@ -48,63 +78,64 @@ class AsyncJob(BaseJob[Session]):
 
         If the key has been applied meanwhile, the block does not run, and an exception ends the task.
         """
-        return self._in_greenlets(self._begin_finish())
+        return self._finish_uncancelled(self._begin_finish())
 
     @asynccontextmanager
-    async def _in_greenlets(self, finishing: AbstractContextManager[Session]) -> AsyncIterator[AsyncSession]:
+    async def _finish_uncancelled(
+        self, finishing: AbstractContextManager[Session]
+    ) -> AsyncIterator[AsyncSession]:
         self._is_finishing = True
-        if self._scope and not self._scope.expired():
-            self._scope.reschedule(None)  # withdraws a cancellation that the loop has not delivered yet
+        self._update_scope()
         try:
-            session = await util.greenlet_spawn(finishing.__enter__)
-            try:
+            async with _in_greenlets(finishing) as session:
                 yield cast(AsyncSession, async_session(session))
-            except BaseException as error:
-                await util.greenlet_spawn(finishing.__exit__, type(error), error, error.__traceback__)
-                raise
-            await util.greenlet_spawn(finishing.__exit__, None, None, None)
         finally:
             self._is_finishing = False
-            self._cancel_if_stopped()
+            self._update_scope()
 
-    def _call(self, function: Callable[..., object], payload: object) -> bool:
+    def _call(self, function: Callable[..., object], payload: object) -> None:
         returned = function(payload, self)
-        return bool(await_coroutine(self._supervise(returned) if inspect.isawaitable(returned) else returned))
+        await_coroutine(self._supervise(returned) if inspect.isawaitable(returned) else returned)
 
-    async def _supervise(self, task: Awaitable[object]) -> bool:
+    async def _supervise(self, task: Awaitable[object]) -> None:
         """`asyncio.timeout` tells this job's cancellation from that of the surrounding asyncio task."""
         scope = asyncio.timeout(None)
         try:
             async with scope:
                 self._scope = scope
-                self._cancel_if_stopped()
-                require_has_run(await task)
+                self._update_scope()
+                with self._executor_calls.following():
+                    require_has_run(await task)
         except TimeoutError as error:
             if scope.expired():
                 raise RunFailed(self._stop_reason) from error
             raise
         finally:
             self._scope = None
-        return scope.expired()
+            self._was_cancelled = scope.expired()
 
-    def _signal_stop(self, reason: str) -> None:
-        self._stop_reason = reason
-        self._should_stop = True
-        with suppress(RuntimeError):  # the loop is closed
-            self._loop.call_soon_threadsafe(self._cancel_if_stopped)
+    def _has_seen_stop(self) -> bool:
+        return self._was_cancelled
 
-    def _cancel_if_stopped(self) -> None:
-        if self._should_stop and self._scope and not self._scope.expired() and not self._is_finishing:
-            self._scope.reschedule(self._loop.time())
+    def _on_stop(self) -> None:
+        self._update_scope()
 
-    def _sleep(self, seconds: float) -> None:
-        _await(asyncio.sleep(seconds))
+    def _update_scope(self) -> None:
+        """Schedules the cancellation, or withdraws one that the loop has not delivered yet."""
+        if self._scope and not self._scope.expired():
+            should_cancel = self._stop_reason and not self._is_finishing
+            self._scope.reschedule(asyncio.get_running_loop().time() if should_cancel else None)
 
-    def _wait_until_responsive(self) -> None:
-        has_responded = threading.Event()
-        with suppress(RuntimeError):  # the loop is closed
-            self._loop.call_soon_threadsafe(has_responded.set)
-            has_responded.wait()
+    def _wait_for_calls(self) -> None:
+        _await(self._executor_calls.wait())
 
-    def _call_from_thread(self, function: Callable[[], Value]) -> Value:
-        return asyncio.run_coroutine_threadsafe(util.greenlet_spawn(function), self._loop).result()
+
+@asynccontextmanager
+async def _in_greenlets(manager: AbstractContextManager[Session]) -> AsyncIterator[Session]:
+    session = await util.greenlet_spawn(manager.__enter__)
+    try:
+        yield session
+    except BaseException as error:
+        await util.greenlet_spawn(manager.__exit__, type(error), error, error.__traceback__)
+        raise
+    await util.greenlet_spawn(manager.__exit__, None, None, None)

@@ -9,12 +9,14 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Any, Generic, NoReturn, TypeVar
 from uuid import uuid4
 
+from ._errors import database_code
 from ._worker.url import refuse
 
 Transaction = TypeVar("Transaction")
 Rows = Sequence[Sequence[Any]]
 Values = Mapping[str, Any]
 
+_MYSQL_TRANSACTION_HAS_BEGUN = "1568"
 _COMMENTS = r"(?:\s|;|--[^\n]*|\#[^\n]*|/\*.*?\*/)*+"
 _TRANSACTION_CONTROL = re.compile(
     _COMMENTS
@@ -135,6 +137,20 @@ class Driver(ABC, Generic[Transaction]):
     def _separate_transaction(self) -> AbstractContextManager[Transaction]:
         """Like `transaction`, but never in a session that the application's code shares."""
         return self.transaction()
+
+    @contextmanager
+    def _read_committed_transaction(self) -> Iterator[Transaction]:
+        """That level takes no gap locks on MySQL, and lets each statement see the latest commits."""
+        with self._separate_transaction() as transaction:
+            self._set_read_committed(transaction)
+            yield transaction
+
+    def _set_read_committed(self, transaction: Transaction) -> None:
+        try:
+            self.execute(transaction, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED", {})
+        except Exception as error:
+            if database_code(error) != _MYSQL_TRANSACTION_HAS_BEGUN:  # as an application's driver may do
+                raise
 
     def _release_connection(self) -> None:
         """Gives up a connection that the thread has kept after its last transaction."""

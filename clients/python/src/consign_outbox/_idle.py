@@ -9,6 +9,8 @@ IDLE = (
 )
 # PostgreSQL's idle_in_transaction_session_timeout, and MySQL's ER_CLIENT_INTERACTION_TIMEOUT.
 _IDLE_CODES = ("25P03", "4031")
+# PgBouncer has no code of its own for its idle_transaction_timeout.
+_PGBOUNCER_TIMEOUT = "idle transaction timeout"
 # PostgreSQL's class of connection errors, and the two errors of MySQL's clients for a closed connection.
 _LOST_CODES = ("08", "2006", "2013")
 # The DB-API's classes for an error that has no code, because it does not come from the server.
@@ -20,7 +22,7 @@ _POSTGRES_LIMIT = """SELECT CAST(setting AS FLOAT) / 1000 FROM pg_settings
 def was_ended_for_idleness(driver: Driver[Transaction], error: Exception, idle_seconds: float) -> bool:
     """Some drivers report only a closed connection. The transaction's longest pause then shows the cause."""
     code = database_code(error)
-    if code in _IDLE_CODES:
+    if code in _IDLE_CODES or any(_PGBOUNCER_TIMEOUT in str(cause) for cause in causes(error)):
         return True
     has_lost_class = any(type(cause).__name__ in _LOST_CLASSES for cause in causes(error))
     if not (has_lost_class if code in (None, "0") else str(code).startswith(_LOST_CODES)):

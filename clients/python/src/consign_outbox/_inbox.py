@@ -3,8 +3,8 @@
 import codecs
 import hashlib
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from contextvars import copy_context
 from dataclasses import replace
 from functools import partial
@@ -18,16 +18,15 @@ from ._failures import Failures
 from ._identity import KEY_CHARACTERS_MAX, fingerprint_of, with_outbox
 from ._job import BaseJob, Job
 from ._judge import Judge
-from ._lease import Lease
-from ._limited import LimitedPush
+from ._limited import KeyHeldError, LimitedPush
 from ._log import Warnings
 from ._markers import PUSHED_SUFFIX, Isolation, Marker, Markers
 from ._message import Headers, Label, Message, decode_message, handling
-from ._registration import Delivery, HandlerOptions, Limits, Registration, TaskOptions
-from ._reopening import reopening
+from ._registration import Callback, Delivery, HandlerOptions, Limits, Registration, TaskOptions
 from ._report import report
 from ._result import Answer, Outcome, Reject, Result
-from ._runs import KeyHeldError, Run, Runs
+from ._runs import Run, Runs
+from ._task_run import TaskRunner
 from ._worker.options import Invocation, WorkerOptions, exiting_on_error, parse_command_line
 from ._worker.probe import finds_probe
 from ._worker.store import Store, find_store
@@ -58,7 +57,7 @@ class InboxOptions(TypedDict, total=False):
     around: Callable[[Message], AbstractContextManager[object]]
     """Surrounds each attempt, before the inbox takes a connection, for example to select a tenant's database.
     The handler's errors do not reach it. `once` and the test helpers do not call it. For a task, it also
-    surrounds each renewal of the lease, in another thread."""
+    surrounds each renewal of the lease, in another thread or asyncio task."""
     error_messages: bool
     """Adds an exception's message to the reason that consign stores. The message may quote the payload."""
 
@@ -94,6 +93,9 @@ class BaseInbox(Generic[Transaction]):
         self._runs = Runs(name, driver, self._schema, self._markers)
         self._skips_unknown_types = options.get("skip_unknown_types", False)
         self._around = options.get("around", lambda _: nullcontext())
+        self._tasks = TaskRunner(
+            name, self._job_class, driver, self._markers, self._runs, self._judge, self._around
+        )
         # The hook may select a tenant's database, which need not be that of the outbox.
         self._has_one_database = "around" not in options
         self._handlers: dict[str, Registration] = {}
@@ -224,12 +226,11 @@ class BaseInbox(Generic[Transaction]):
         return Delivery(message, handler, payload, marker)
 
     def _push_limited(self, delivery: Delivery, limits: Limits, timeout: float | None) -> Result:
-        def call_back(transaction: Transaction, error: Exception) -> None:
-            assert limits.on_give_up
+        def call_back(callback: Callback, transaction: Transaction, error: Exception) -> None:
             with handling(delivery.message):
-                self._run(transaction, Guard(), limits.on_give_up, delivery.payload, error)
+                self._run(transaction, Guard(), callback, delivery.payload, error)
 
-        run_task = partial(self._run_task, timeout=delivery.handler.timeout_seconds or timeout)
+        run_task = partial(self._tasks.run, timeout=delivery.handler.timeout_seconds or timeout)
         work = run_task if delivery.handler.is_task else self._run_limited_handler
         push = LimitedPush(
             self.name, delivery, limits, self._runs, self._markers, self._judge, work, call_back
@@ -246,37 +247,6 @@ class BaseInbox(Generic[Transaction]):
 
         has_run = self._markers.apply(delivery.marker, work, None)
         return Result(Outcome.APPLIED if has_run else Outcome.DUPLICATE)
-
-    def _run_task(self, delivery: Delivery, run: Run, timeout: float | None) -> Result:
-        @contextmanager
-        def begin_finish() -> Iterator[Transaction]:
-            with self._markers.applying(delivery.marker, None) as transaction:
-                self._runs.delete(transaction, run.key)
-                with guarding(self._driver, transaction, delivery.guard) as guarded:
-                    yield guarded
-
-        def open_finish() -> AbstractContextManager[Transaction]:
-            return reopening(
-                begin_finish, lambda: self._markers.probe(delivery.marker) == "database failing", job._sleep
-            )
-
-        def renew() -> bool | None:
-            try:
-                with self._driver._thread_scope(), self._around(delivery.message):
-                    return job._call_from_thread(lambda: self._runs.renew(run))
-            except Exception as error:
-                reason = f"cannot renew the task's lease ({self._judge.describe(error)})"
-                report(self.name, delivery.message, Result(Outcome.FAILED, reason, is_notable=False))
-            return None
-
-        self._driver._release_connection()
-        job = self._job_class(self.name, delivery, open_finish)
-        lease = Lease(renew, job._signal_stop, job._wait_until_responsive, timeout, run.began_at)
-        outcome, late_error = job._run(lease)
-        if late_error is None:
-            return Result(outcome)
-        reason = f"the task failed after its finish had committed ({self._judge.describe(late_error)})"
-        return Result(outcome, reason, late_error)
 
     def _apply(self, delivery: Delivery, within: Transaction | None = None) -> Outcome:
         has_run = self._markers.apply(delivery.marker, lambda each: self._run_handler(each, delivery), within)

@@ -2,22 +2,19 @@
 
 import hashlib
 import threading
-import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from enum import Enum, auto
-from typing import Generic, TypeVar
+from typing import Generic
 from uuid import UUID
 
+from ._background import Background, Threads
 from ._driver import Transaction, require_has_run
-from ._lease import Lease
-from ._markers import AlreadyApplied
+from ._markers import AlreadyApplied, Marker
 from ._message import handling
 from ._registration import Delivery
 from ._result import Outcome, RunFailed
-
-Value = TypeVar("Value")
 
 
 class _Finish(Enum):
@@ -28,71 +25,73 @@ class _Finish(Enum):
 
 
 class BaseJob(ABC, Generic[Transaction]):
+    # Keeps the lease beside this kind of task.
+    _background_class: type[Background]
+
     def __init__(
         self,
-        consumer: str,
         delivery: Delivery,
+        idempotency_key: str,
         open_finish: Callable[[], AbstractContextManager[Transaction]],
     ) -> None:
-        marker = delivery.marker
-        self.idempotency_key = _derive_uuid(f"{consumer}\n{marker.key}\n{marker.fingerprint or ''}")
-        """A UUID to pass to the provider. It is the same in every run for this business key and content."""
+        self.idempotency_key = idempotency_key
+        """A UUID to pass to the provider. It is the same in every run for this business key."""
         self.attempt = delivery.message.attempt or 1
         """The number of this run, from 1."""
         self.message = delivery.message
 
         self._delivery = delivery
         self._open_finish = open_finish
-        self._lease: Lease | None = None
         self._finish = _Finish.NOT_CALLED
         self._finish_error: Exception | None = None
-        self._stop_reason = "the task was stopped"
+        self._stop_reason: str | None = None
         self._has_ended = False
 
     @abstractmethod
-    def _call(self, function: Callable[..., object], payload: object) -> bool:
-        """Runs the task's code, and returns whether that code has seen the stop signal."""
+    def _call(self, function: Callable[..., object], payload: object) -> None:
+        """Runs the task's code."""
 
     @abstractmethod
+    def _has_seen_stop(self) -> bool: ...
+
+    @abstractmethod
+    def _on_stop(self) -> None:
+        """Passes the stop signal to the task's code."""
+
+    @abstractmethod
+    def _wait_for_calls(self) -> None:
+        """Waits for the calls that the task's code has left running."""
+
     def _signal_stop(self, reason: str) -> None:
-        """Any thread may call this."""
+        if self._stop_reason is None:
+            self._stop_reason = reason
+            self._on_stop()
 
-    @abstractmethod
-    def _sleep(self, seconds: float) -> None: ...
+    def _may_have_succeeded(self) -> bool:
+        return self._finish != _Finish.NOT_CALLED or self._has_seen_stop()
 
-    @abstractmethod
-    def _wait_until_responsive(self) -> None:
-        """Lets another thread wait until a renewal can run."""
-
-    def _call_from_thread(self, function: Callable[[], Value]) -> Value:
-        """Lets another thread run a function that uses the inbox's driver."""
-        return function()
-
-    def _run(self, lease: Lease | None = None) -> tuple[Outcome, Exception | None]:
+    def _run(self) -> tuple[Outcome, Exception | None]:
         """Raises the error of a failed run. Returns an error that followed a committed `finish`."""
-        self._lease = lease
         try:
-            if lease:
-                lease.start()
             with handling(self.message):
                 self._run_and_finish()
         except Exception as error:
             if self._finish == _Finish.COMMITTED:
                 return Outcome.APPLIED, error
-            if not isinstance(self._finish_error, AlreadyApplied):
-                raise
-            return Outcome.DUPLICATE, None
+            if isinstance(self._finish_error, AlreadyApplied):
+                return Outcome.DUPLICATE, None
+            self._has_ended = True
+            self._wait_for_calls()
+            raise
         finally:
             self._has_ended = True
-            if lease:
-                lease.close()
         return Outcome.APPLIED, None
 
     def _run_and_finish(self) -> None:
-        has_seen_stop = self._call(self._delivery.handler.function, self._delivery.payload)
+        self._call(self._delivery.handler.function, self._delivery.payload)
 
         match self._finish:
-            case _Finish.NOT_CALLED if has_seen_stop:
+            case _Finish.NOT_CALLED if self._has_seen_stop():
                 raise RunFailed(self._stop_reason)
             case _Finish.NOT_CALLED:
                 with self._begin_finish():
@@ -113,18 +112,13 @@ class BaseJob(ABC, Generic[Transaction]):
 
     @contextmanager
     def _finishing(self) -> Iterator[Transaction]:
-        """The transaction locks the run's row, which keeps other runs away without renewals."""
         self._require_running()
         try:
-            if self._lease:
-                self._lease.pause(self._sleep)
             with self._open_finish() as transaction:
                 yield transaction
         except BaseException as error:
             self._finish = _Finish.FAILED
             self._finish_error = error if isinstance(error, Exception) else None
-            if self._lease:
-                self._lease.resume()
             raise
         self._finish = _Finish.COMMITTED
 
@@ -154,13 +148,15 @@ class _StopSignal(threading.Event):
 class Job(BaseJob[Transaction]):
     """The second argument of a task. `Transaction` is the type that `finish` gives."""
 
+    _background_class = Threads
+
     def __init__(
         self,
-        consumer: str,
         delivery: Delivery,
+        idempotency_key: str,
         open_finish: Callable[[], AbstractContextManager[Transaction]],
     ) -> None:
-        super().__init__(consumer, delivery, open_finish)
+        super().__init__(delivery, idempotency_key, open_finish)
         self._signal = _StopSignal()
 
     @property
@@ -178,23 +174,22 @@ class Job(BaseJob[Transaction]):
         """
         return self._begin_finish()
 
-    def _call(self, function: Callable[..., object], payload: object) -> bool:
+    def _call(self, function: Callable[..., object], payload: object) -> None:
         require_has_run(function(payload, self))
+
+    def _has_seen_stop(self) -> bool:
         return self._signal.is_seen
 
-    def _signal_stop(self, reason: str) -> None:
-        self._stop_reason = reason
+    def _on_stop(self) -> None:
         self._signal.set()
 
-    def _sleep(self, seconds: float) -> None:
-        time.sleep(seconds)
-
-    def _wait_until_responsive(self) -> None:
-        """A renewal has its own thread."""
+    def _wait_for_calls(self) -> None:
+        """Nothing interrupts the task's code, so it has waited for them itself."""
 
 
-def _derive_uuid(text: str) -> str:
+def derive_idempotency_key(consumer: str, marker: Marker) -> str:
     """A version 8 UUID (RFC 9562, appendix B.2), because some providers accept only a UUID."""
+    text = f"{consumer}\n{marker.key}\n{marker.fingerprint or ''}"
     digest = bytearray(hashlib.sha256(text.encode()).digest()[:16])
     digest[6] = digest[6] & 0x0F | 0x80
     digest[8] = digest[8] & 0x3F | 0x80

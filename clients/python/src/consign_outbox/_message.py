@@ -53,9 +53,13 @@ def decode_message(message_id: Label, event_type: Label, headers: Headers, pushe
         for name, value in dict(headers or ()).items()
         if value is not None
     }
-    stated = texts.get("consign-attempt", "") if pushed else ""
-    attempt = int(stated) if re.fullmatch("[0-9]{1,18}", stated) else None
+    attempt = read_number(texts, "consign-attempt") if pushed else None
     return Message(_decode(message_id) or None, _decode(event_type), texts, attempt)
+
+
+def read_number(headers: Mapping[str, str], name: str) -> int | None:
+    stated = headers.get(name, "")
+    return int(stated) if re.fullmatch("[0-9]{1,18}", stated) else None
 
 
 def _as_text(value: object) -> str:

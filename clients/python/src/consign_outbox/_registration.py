@@ -18,7 +18,10 @@ _FIRST_BACKOFF_SECONDS = 10
 _BACKOFF_SECONDS_MAX = 24 * 3600
 
 
-class TaskOptions(TypedDict, total=False):
+Callback = Callable[..., object]
+
+
+class _Options(TypedDict, total=False):
     key: str
     """The template of the business key, such as "order:{order_id}:paid". A name is a top-level field of the
     payload, a name in `bind`, `event_id` or `event_type`. Default: "{event_id}"."""
@@ -40,12 +43,19 @@ class TaskOptions(TypedDict, total=False):
     tripled after each further failure, so that ten runs take about a day."""
     timeout: Duration | None
     """How long a run may take. Default: the worker's option `timeout`."""
-    on_give_up: Callable[..., object] | None
+    on_give_up: Callback | None
     """Records the failure after the last run or a `Reject`, in a transaction of its own. It takes a handler's
-    arguments and then the error. The dead letter then no longer blocks its aggregate."""
+    arguments and then the error. The dead letter then no longer blocks its aggregate. For a task, it runs
+    only if the task's own code has failed."""
 
 
-class HandlerOptions(TaskOptions, total=False):
+class TaskOptions(_Options, total=False):
+    on_unknown_outcome: Callback | None
+    """Runs in place of `on_give_up` if the last run has crashed or was stopped, or its `finish` has failed.
+    The provider may then have acted. Without this callback, the event's dead letter blocks its aggregate."""
+
+
+class HandlerOptions(_Options, total=False):
     outside_transaction: bool
     """The handler works outside its transaction on purpose, such as in another database. A retry repeats that
     work. To call another service, write a task instead."""
@@ -55,7 +65,8 @@ class HandlerOptions(TaskOptions, total=False):
 class Limits:
     attempts: int
     backoff: Callable[[int], Duration] | None
-    on_give_up: Callable[..., object] | None
+    on_give_up: Callback | None
+    on_unknown_outcome: Callback | None
 
     def wait_after(self, failed_runs: int, event_type: str) -> float:
         if self.backoff:
@@ -111,14 +122,17 @@ def _read_timeout(timeout: Duration | None) -> float | None:
     return value
 
 
-def _read_limits(options: TaskOptions, is_task: bool) -> Limits | None:
-    attempts, backoff, on_give_up = options.get("attempts"), options.get("backoff"), options.get("on_give_up")
+def _read_limits(options: Mapping[str, Any], is_task: bool) -> Limits | None:
+    attempts, backoff = options.get("attempts"), options.get("backoff")
     if attempts is not None and (type(attempts) is not int or attempts < 1):
         raise ValueError(f"attempts is {attempts!r}, but must be a whole number of at least 1")
     if backoff is not None and not callable(backoff):
         raise TypeError("backoff must be a function of the number of failed runs, such as lambda n: 5 * 2**n")
-    if on_give_up is not None and not callable(on_give_up):
-        raise TypeError("on_give_up must be a function that takes a handler's arguments and then the error")
 
-    is_limited = is_task or attempts or backoff or on_give_up
-    return Limits(attempts or ATTEMPTS, backoff, on_give_up) if is_limited else None
+    callbacks = {name: options.get(name) for name in ("on_give_up", "on_unknown_outcome")}
+    for name, callback in callbacks.items():
+        if callback is not None and not callable(callback):
+            raise TypeError(f"{name} must be a function that takes a handler's arguments and then the error")
+
+    is_limited = is_task or attempts or backoff or callbacks["on_give_up"]
+    return Limits(attempts or ATTEMPTS, backoff, **callbacks) if is_limited else None

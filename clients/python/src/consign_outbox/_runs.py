@@ -1,202 +1,242 @@
-"""Counts the runs of a task or a limited handler, and keeps two runs of one key apart.
+"""The rows of the task protocol, which count the runs of a key and keep two of them apart.
 
-Each unfinished key has a row in consign_progress, under the name NAME:runs. `aggregate` is the business key,
-`version` the number of runs that have begun, and `updated_at` the end of the lease on the database's clock.
-Every statement uses the primary key. The transaction that writes the key's marker deletes the row.
+clients/tasks/README.md describes the protocol.
 """
 
 import secrets
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from enum import Enum, auto
+from enum import Enum, StrEnum, auto
 from typing import Generic
 
-from ._driver import Driver, Transaction, Values, is_postgres
-from ._errors import database_code
+from ._driver import Driver, Rows, Transaction, is_postgres
 from ._event import qualify
-from ._lock_wait import BusyError
 from ._markers import BrokenTransactionError, Marker, Markers
+from ._run_statements import MYSQL, POSTGRES
 
 TABLE = "consign_progress"
+# The statements have the same length.
 LEASE_SECONDS = 15
-# The values of `state`. That of a running key is followed by the run's token.
-_RUNNING = "running:"
-_FAILED = "failed"
-_ENDING = "ending"
-_GIVEN_UP = "given up"
-
-_WHERE = "WHERE consumer_name = %(name)s AND aggregate = %(key)s"
-_WHERE_IN_STATE = f"{_WHERE} AND state = %(expected)s"
-_MYSQL_TRANSACTION_HAS_BEGUN = "1568"
+# A token follows, which identifies the run.
+RUNNING = "running:"
 
 
-class KeyHeldError(BusyError):
-    def __init__(self) -> None:
-        super().__init__("another run holds the key", 5)
+class State(StrEnum):
+    """The state of a key that no run holds."""
+
+    FAILED = "failed"
+    ENDING = "ending"
+    UNKNOWN = "unknown"
+    GIVEN_UP = "given up"
+
+
+class Obstacle(Enum):
+    """Why a step has changed nothing."""
+
+    MARKED = auto()
+    """The key has a marker."""
+    BUSY = auto()
+    """The key belongs to another push."""
 
 
 @dataclass(frozen=True)
+class Request:
+    """What a push asks for."""
+
+    marker: Marker
+    attempts: int
+    is_task: bool
+    # The relay's count of the attempts.
+    push_attempt: int | None
+    # The time of the event's latest requeue, or 0.
+    requeued: int
+    # Applies unless an earlier run of the key has stored one.
+    idempotency_key: str
+
+
+@dataclass
 class Run:
-    key: str
+    marker: Marker
     number: int
     # The row has this state for as long as the key belongs to this run.
     state: str
+    idempotency_key: str
     # The lease began after this time on the monotonic clock.
-    began_at: float = field(default_factory=time.monotonic)
+    leased_at: float = field(default_factory=time.monotonic)
+    has_deleted_rows: bool = False
+    # A task has begun its `finish`, or was stopped. Its failure then says nothing about its call.
+    may_have_succeeded: bool = False
 
 
-class NoRun(Enum):
-    """Why a push begins no run."""
+@dataclass(frozen=True)
+class Ended:
+    """No further run may begin."""
 
-    APPLIED = auto()
-    """The key has a marker."""
-    CRASHED = auto()
-    """The runs are used up, and the last one has recorded no result."""
-    ENDING = auto()
-    """The runs have ended, but the give-up callback has not committed, or consign has missed the answer."""
-    GIVEN_UP = auto()
-    """The give-up callback has committed."""
+    state: State
+    earlier_state: str
+
+
+@dataclass(frozen=True)
+class _Row:
+    runs: int
+    state: str
+    has_lease: bool
 
 
 class Runs(Generic[Transaction]):
     def __init__(
         self, name: str, driver: Driver[Transaction], schema: str | None, markers: Markers[Transaction]
     ) -> None:
-        self._name = f"{name}:runs"
+        self._names = {"runs_name": f"{name}:runs", "call_name": f"{name}:runs:call"}
         self._driver = driver
         self._schema = schema
         self._markers = markers
 
-    @property
-    def _table(self) -> str:
-        return qualify(self._schema or self._driver._default_schema(), TABLE)
-
-    def begin(self, marker: Marker, attempts: int, is_fresh: bool) -> Run | NoRun:
-        """Takes the key's lease, or raises `KeyHeldError`. A fresh event starts from zero runs."""
-        key = marker.key
-        with self._transaction() as transaction:
-            first = Run(key, 1, _RUNNING + secrets.token_hex(16))
-            row = None if self._insert(transaction, first) else self._lock(transaction, key)
-            # Without the lock, another run could commit its marker after this read.
-            if self._markers.exists(transaction, marker):
-                self.delete(transaction, key)
-                return NoRun.APPLIED
+    def begin(self, request: Request) -> Run | Ended | Obstacle:
+        """Counts a run and takes the key's lease, if a run may begin."""
+        marker = request.marker
+        with self._driver._read_committed_transaction() as transaction:
+            first = Run(marker, 1, RUNNING + secrets.token_hex(16), request.idempotency_key)
+            row = self._insert_or_lock(transaction, first)
             if row is None:
+                return Obstacle.BUSY
+            if self._delete_if_marked(transaction, marker):
+                return Obstacle.MARKED
+
+            if row.state == first.state:
+                self._write_call(transaction, first, request.requeued)
                 return first
+            if row.has_lease:
+                return Obstacle.BUSY
+            return self._begin_again(transaction, request, row, first.state)
 
-            begun, state, has_lease = row
-            if state.startswith(_RUNNING) and has_lease:
-                raise KeyHeldError
+    def _begin_again(self, transaction: Transaction, request: Request, row: _Row, state: str) -> Run | Ended:
+        marker = request.marker
+        seen_requeue, idempotency_key = self._read_call(transaction, marker) or (0, request.idempotency_key)
+        if request.push_attempt == 1 or request.requeued > seen_requeue:
+            row = _Row(0, State.FAILED, has_lease=False)
 
-            if is_fresh:
-                begun = 0
-            elif state == _GIVEN_UP:
-                return NoRun.GIVEN_UP
-            elif state == _ENDING or begun >= attempts:
-                self._update(transaction, Run(key, begun, _ENDING), state)
-                return NoRun.ENDING if state == _ENDING else NoRun.CRASHED
+        if row.state in (State.ENDING, State.UNKNOWN, State.GIVEN_UP):
+            return Ended(State(row.state), row.state)
+        if row.runs >= request.attempts:
+            ended = Ended(State.UNKNOWN if request.is_task else State.ENDING, row.state)
+            self._execute(transaction, "end_run", marker, runs=row.runs, state=ended.state.value)
+            return ended
 
-            run = Run(key, begun + 1, first.state)
-            self._update(transaction, run, state, LEASE_SECONDS)
-            return run
+        run = Run(marker, row.runs + 1, state, idempotency_key)
+        self._execute(transaction, "start_run", marker, runs=run.number, state=run.state)
+        self._write_call(transaction, run, max(request.requeued, seen_requeue))
+        return run
 
     def renew(self, run: Run) -> bool:
         """Returns false if the run has lost the key."""
-        with self._transaction() as transaction:
-            return self._update(transaction, run, run.state, LEASE_SECONDS)
-
-    def fail(self, run: Run, counts: bool) -> None:
-        with self._transaction() as transaction:
-            self._update(
-                transaction, Run(run.key, run.number if counts else run.number - 1, _FAILED), run.state
-            )
-
-    def end(self, run: Run) -> bool:
-        """Allows no further run, even if consign misses the answer. Returns false if the key is lost."""
-        with self._transaction() as transaction:
-            return self._update(transaction, Run(run.key, run.number, _ENDING), run.state)
-
-    def forget(self, run: Run) -> bool:
-        """Deletes the row of a key that already has a marker."""
-        with self._transaction() as transaction:
-            return self.take(transaction, run)
+        with self._driver._read_committed_transaction() as transaction:
+            began_at = time.monotonic()
+            self._execute(transaction, "renew_run", run.marker, state=run.state)
+            is_held = _belongs_to(run, self._read_run(transaction, "read_run", run.marker))
+        run.leased_at = began_at
+        return is_held
 
     def take(self, transaction: Transaction, run: Run) -> bool:
-        """Deletes the row if the run still has the key. The row's lock then replaces the lease."""
-        sql = f"DELETE FROM {self._table} {_WHERE_IN_STATE}"
-        return self._execute(transaction, sql, {"key": run.key, "expected": run.state})
+        """Deletes the rows in a handler's transaction, whose lock then replaces the lease.
 
-    def delete(self, transaction: Transaction, key: str) -> None:
-        self._execute(transaction, f"DELETE FROM {self._table} {_WHERE}", {"key": key})
-
-    def give_up(self, transaction: Transaction, marker: Marker) -> None:
-        """Begins the callback's transaction. Raises `KeyHeldError` if the callback must not run."""
-        sql = f"UPDATE {self._table} SET state = %(state)s {_WHERE_IN_STATE}"
-        is_ending = self._execute(
-            transaction, sql, {"key": marker.key, "expected": _ENDING, "state": _GIVEN_UP}
-        )
-        if not is_ending or self._markers.exists(transaction, marker):
-            raise KeyHeldError
-
-    def confirm_give_up(self, transaction: Transaction, key: str) -> None:
-        """If the callback has caught an error, COMMIT can report success for a rolled-back transaction."""
-        sql = f"SELECT 1 FROM {self._table} {_WHERE_IN_STATE}"
-        if not self._driver.query(transaction, sql, {"name": self._name, "key": key, "expected": _GIVEN_UP}):
-            raise BrokenTransactionError
-
-    @contextmanager
-    def _transaction(self) -> Iterator[Transaction]:
-        """READ COMMITTED takes no gap locks on MySQL, and lets each statement see the latest commits."""
-        with self._driver._separate_transaction() as transaction:
-            try:
-                self._driver.execute(transaction, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED", {})
-            except Exception as error:
-                if database_code(error) != _MYSQL_TRANSACTION_HAS_BEGUN:  # as an application's driver may do
-                    raise
-            yield transaction
-
-    def _insert(self, transaction: Transaction, run: Run) -> bool:
-        """Begins a key's first run, or returns false if the key has a row.
-
-        A running handler keeps the row locked, and an INSERT would wait for it, so this looks first.
+        Returns false if the run has lost the key.
         """
-        table = self._table
-        into = f"INTO {table} (consumer_name, aggregate, version, state, updated_at)"
-        row = f"%(new_name)s, %(new_key)s, 1, %(state)s, {self._after(transaction, LEASE_SECONDS)}"
-        select = f"SELECT 1 FROM {table} {_WHERE}"
-        values = {"key": run.key, "new_name": self._name, "new_key": run.key, "state": run.state}
+        if _belongs_to(run, self._read_run(transaction, "lock_run", run.marker)):
+            self._execute(transaction, "delete_rows", run.marker)
+            run.has_deleted_rows = True
+        return run.has_deleted_rows
+
+    def delete_in_finish(self, transaction: Transaction, run: Run) -> None:
+        """If this deletes the rows, their lock replaces the lease until the transaction ends."""
+        run.has_deleted_rows = self._execute(transaction, "delete_rows_in_finish", run.marker) > 0
+
+    def forget(self, marker: Marker) -> None:
+        """Deletes the rows of a key that has a marker."""
+        with self._driver._read_committed_transaction() as transaction:
+            self._execute(transaction, "delete_rows", marker)
+
+    def end(self, run: Run, state: State, counts: bool) -> Obstacle | None:
+        """Records a run without success. After a COMMIT whose reply was lost, its key has a marker."""
+        with self._driver._read_committed_transaction() as transaction:
+            row = self._read_run(transaction, "lock_run", run.marker)
+            if self._delete_if_marked(transaction, run.marker):
+                return Obstacle.MARKED
+            if not _belongs_to(run, row):
+                return Obstacle.BUSY
+
+            runs = run.number if counts else run.number - 1
+            self._execute(transaction, "end_run", run.marker, runs=runs, state=state.value)
+            return None
+
+    def give_up(
+        self, marker: Marker, state: State, call_back: Callable[[Transaction], None]
+    ) -> Obstacle | None:
+        """Commits the callback together with the state `given up`, if the key still has `state`."""
+        with self._markers.begin(None) as transaction:
+            row = self._read_run(transaction, "lock_run", marker)
+            if self._delete_if_marked(transaction, marker):
+                return Obstacle.MARKED
+            if row is None or row.state != state:
+                return Obstacle.BUSY
+
+            self._execute(transaction, "end_run", marker, runs=row.runs, state=State.GIVEN_UP.value)
+            call_back(transaction)
+
+            # If the callback has caught an error, COMMIT can report success for a rolled-back transaction.
+            row = self._read_run(transaction, "read_run", marker)
+            if row is None or row.state != State.GIVEN_UP:
+                raise BrokenTransactionError
+            return None
+
+    def _insert_or_lock(self, transaction: Transaction, first: Run) -> _Row | None:
+        """Inserts the first run's row, unless the key has one. Returns None if another push has locked it."""
+        marker = first.marker
+        values = {"state": first.state, "new_runs_name": self._names["runs_name"], "new_key": marker.key}
 
         if is_postgres(self._driver.dialect(transaction)):
-            sql = f"INSERT {into} SELECT {row} WHERE NOT EXISTS ({select}) ON CONFLICT DO NOTHING"
-            return self._execute(transaction, sql, values)
-        # Within an INSERT, MySQL's SELECT could take locks.
-        if self._driver.query(transaction, select, {"name": self._name, "key": run.key}):
-            return False
-        return self._execute(transaction, f"INSERT IGNORE {into} VALUES ({row})", values)
+            if self._execute(transaction, "insert_run", marker, **values) == 1:
+                return _Row(1, first.state, has_lease=True)
+        elif not self._read_run(transaction, "read_run", marker):
+            self._execute(transaction, "insert_run", marker, **values)
+        return self._read_run(transaction, "try_lock_run", marker)
 
-    def _lock(self, transaction: Transaction, key: str) -> tuple[int, str, bool]:
-        """Returns the runs that have begun, the state, and whether the lease lasts. It skips a locked row."""
-        has_lease = f"updated_at > {self._after(transaction, 0)}"
-        sql = f"SELECT version, state, {has_lease} FROM {self._table} {_WHERE} FOR UPDATE SKIP LOCKED"
-        for begun, state, is_leased in self._driver.query(transaction, sql, {"name": self._name, "key": key}):
-            return begun or 0, state or "", bool(is_leased)
-        raise KeyHeldError
+    def _delete_if_marked(self, transaction: Transaction, marker: Marker) -> bool:
+        """Needs the run row's lock. Without it, another run could commit its marker after this read."""
+        if is_marked := self._markers.exists(transaction, marker):
+            self._execute(transaction, "delete_rows", marker)
+        return is_marked
 
-    def _update(self, transaction: Transaction, run: Run, expected: str, lease_seconds: int = 0) -> bool:
-        """MySQL counts only the rows that change, which the new time ensures."""
-        end = self._after(transaction, lease_seconds)
-        sql = (
-            f"UPDATE {self._table} SET version = %(number)s, state = %(state)s, updated_at = {end} "
-            f"{_WHERE_IN_STATE}"
-        )
-        values = {"key": run.key, "number": run.number, "state": run.state, "expected": expected}
-        return self._execute(transaction, sql, values)
+    def _read_run(self, transaction: Transaction, statement: str, marker: Marker) -> _Row | None:
+        for (text,) in self._query(transaction, statement, marker):
+            runs, lease, state = text.split(",")
+            return _Row(int(runs), state, lease == "live" and state.startswith(RUNNING))
+        return None
 
-    def _execute(self, transaction: Transaction, sql: str, values: Values) -> bool:
-        return self._driver.execute(transaction, sql, {"name": self._name, **values}) == 1
+    def _read_call(self, transaction: Transaction, marker: Marker) -> tuple[int, str] | None:
+        for (text,) in self._query(transaction, "read_call", marker):
+            requeued, idempotency_key = text.split(",")
+            return int(requeued), idempotency_key
+        return None
 
-    def _after(self, transaction: Transaction, seconds: int) -> str:
-        now = "clock_timestamp()" if is_postgres(self._driver.dialect(transaction)) else "UTC_TIMESTAMP(6)"
-        return f"{now} + INTERVAL '{seconds}' SECOND"
+    def _write_call(self, transaction: Transaction, run: Run, requeued: int) -> None:
+        values = {"requeued": requeued, "idempotency_key": run.idempotency_key}
+        self._execute(transaction, "write_call", run.marker, **values)
+
+    def _execute(self, transaction: Transaction, name: str, marker: Marker, **own: object) -> int:
+        values = {**self._names, "key": marker.key, **own}
+        return sum(self._driver.execute(transaction, sql, values) for sql in self._render(transaction, name))
+
+    def _query(self, transaction: Transaction, name: str, marker: Marker) -> Rows:
+        (sql,) = self._render(transaction, name)
+        return self._driver.query(transaction, sql, {**self._names, "key": marker.key})
+
+    def _render(self, transaction: Transaction, name: str) -> list[str]:
+        statements = POSTGRES if is_postgres(self._driver.dialect(transaction)) else MYSQL
+        table = qualify(self._schema or self._driver._default_schema(), TABLE)
+        return [sql.format(table=table) for sql in statements[name]]
+
+
+def _belongs_to(run: Run, row: _Row | None) -> bool:
+    return row is not None and row.state == run.state

@@ -5,7 +5,7 @@ import re
 import sys
 import weakref
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from typing import Any, NoReturn, cast
 
 from sqlalchemy import Connection, CursorResult, Engine, QueuePool, event, table, update
@@ -13,13 +13,14 @@ from sqlalchemy.exc import UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin, scoped_session
 
 from ._driver import Driver, Guard, Rows, Values, is_postgres
-from ._errors import unsupported
+from ._errors import database_code, unsupported
 from ._log import log
 from ._scoped import refusing_other_sessions
 from ._watching import watching
 from ._worker.url import Parameters, is_libpq, libpq_url, mysql_url, postgres_url, refuse
 
 _UNCOMMITTED_NAMES_MAX = 10
+_TRANSACTION_HAS_QUERIED = "25001"
 _PARAMETER = re.compile(r"%\((\w+)\)s")
 # The DB-API's values of `paramstyle`, and SQLAlchemy's own for asyncpg.
 _POSITIONAL_STYLES = {"format": "%s", "qmark": "?", "numeric": ":{}", "numeric_dollar": "${}"}
@@ -33,6 +34,7 @@ class SessionDriver(Driver[Session]):
         """`are_disposable` says that `sessions` is known to create a session that nothing else uses."""
         self.sessions = sessions
         self.are_disposable = are_disposable
+        self._hook_queries_first = False
         self.registered: Callable[[], Session | None] | None = None
         if isinstance(sessions, scoped_session):
             self.registered = functools.partial(_registered, sessions)
@@ -56,6 +58,30 @@ class SessionDriver(Driver[Session]):
         else:
             with self.transaction() as session:
                 yield session
+
+    @contextmanager
+    def _read_committed_transaction(self) -> Iterator[Session]:
+        """After a query of a session's hook, PostgreSQL refuses SET TRANSACTION.
+
+        The level is then chosen when the session takes its connection. That is no default, because it would
+        hide an engine's AUTOCOMMIT, and because pg8000 changes the server's session for it.
+        """
+        if not self._hook_queries_first:
+            with ExitStack() as stack:
+                try:
+                    session = stack.enter_context(super()._read_committed_transaction())
+                except Exception as error:
+                    if database_code(error) != _TRANSACTION_HAS_QUERIED:
+                        raise
+                    self._hook_queries_first = True
+                else:
+                    yield session
+                    return
+
+        with self._separate_transaction() as session:
+            _connection(session, execution_options={"isolation_level": "READ COMMITTED"})
+            self._set_read_committed(session)  # fails if the session already had its connection
+            yield session
 
     @contextmanager
     def _transaction_of(self, session: Session, closes: bool) -> Iterator[None]:
@@ -166,11 +192,11 @@ def resolve(db: object) -> Session | Connection:
     return db
 
 
-def _connection(db: Session | Connection) -> Connection:
+def _connection(db: Session | Connection, **options: Any) -> Connection:
     if isinstance(db, Connection):
         return db
     try:
-        return db.connection(bind_arguments={"clause": _A_WRITE})
+        return db.connection(bind_arguments={"clause": _A_WRITE}, **options)
     except UnboundExecutionError as error:
         # `binds` is public since SQLAlchemy 2.1.
         engines = set(getattr(db, "binds", getattr(db, "_Session__binds", {})).values())
@@ -179,7 +205,7 @@ def _connection(db: Session | Connection) -> Connection:
                 f"the session has no default engine, and {len(engines)} in `binds`: "
                 "also pass bind= with the engine of the database that has consign's tables"
             ) from error
-        return db.connection(bind_arguments={"bind": engines.pop()})
+        return db.connection(bind_arguments={"bind": engines.pop()}, **options)
 
 
 def _execute(db: Session | Connection, sql: str, values: Values) -> CursorResult[Any]:

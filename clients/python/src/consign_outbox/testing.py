@@ -16,6 +16,7 @@ from ._driver import Driver, guarding, is_postgres
 from ._errors import unsupported
 from ._event import encode, outbox_table
 from ._inbox import BaseInbox, SyncInbox
+from ._job import derive_idempotency_key
 from ._markers import Undo
 from ._message import Headers, decode_message
 from ._registration import Delivery
@@ -94,7 +95,8 @@ def _apply(db: Any, inbox: BaseInbox[Any], delivery: Delivery) -> Outcome:
         ):
             yield guarded
 
-    outcome, late_error = inbox._job_class(inbox.name, delivery, open_finish)._run()
+    idempotency_key = derive_idempotency_key(inbox.name, delivery.marker)
+    outcome, late_error = inbox._job_class(delivery, idempotency_key, open_finish)._run()
     if late_error:
         raise late_error
     return outcome

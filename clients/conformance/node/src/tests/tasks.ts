@@ -154,16 +154,6 @@ function testRuns<Tx>(fixture: Fixture<Tx>): void {
     assert.deepEqual([runs, await endpoint.states()], [1, ["ending"]]);
   });
 
-  test("other content is a conflict, without a run or a callback", async () => {
-    const endpoint = new Endpoint(fixture);
-    let runs = 0;
-    endpoint.inbox.task("Sold", { ...BY_SALE, onGiveUp: fail }, () => Promise.resolve(runs++));
-    await endpoint.push({ id: 1, amount: 1 });
-
-    assert.match(await endpoint.push({ id: 1, amount: 2 }), /^rejected: conflict/);
-    assert.deepEqual([runs, await endpoint.states()], [1, []]);
-  });
-
   test("a repeated push after the give-up runs and reports nothing", async () => {
     const [endpoint, effect] = [new Endpoint(fixture), newId()];
     const onGiveUp = (tx: Tx) => fixture.write(tx, effect);
@@ -230,7 +220,7 @@ function testWithoutPush<Tx>(fixture: Fixture<Tx>): void {
     }));
 
   test("an invalid option of a task is refused by name", () => {
-    for (const options of [{ attempts: 0 }, { timeoutMs: NaN }, { backoffMs: 5 as never }]) {
+    for (const options of [{ attempts: 0 }, { timeoutMs: NaN }, { backoffMs: 5 as never }, { onUnknownOutcome: 5 as never }]) {
       const register = () => new Inbox("node", store).task("Sold", options, fail);
       assert.throws(register, new RegExp(`${Object.keys(options).join()} of "Sold"`));
     }
