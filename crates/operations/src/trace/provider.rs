@@ -55,6 +55,14 @@ pub fn report(
             lines.unknown(here, Reason::InDoubt, &format!("the call with the key {} {text}", open.key));
         }
         None if records.results.contains_key(id) => {}
+        None if status == Some("DISCARDED") => {
+            lines.fact(
+                here,
+                Evidence::Recorded,
+                None,
+                "no result is recorded, and no further request is made",
+            );
+        }
         None if retries_safely => {
             let key =
                 records.reference(id).map(|key| format!(" with the business key {key}")).unwrap_or_default();
