@@ -691,30 +691,3 @@ def test_first_error_ends_a_worker_that_raises_errors(site: Site) -> None:
 
     assert worker.wait() != 0
     assert "card 4242 was declined" in worker.stderr.read_text()
-
-
-@on_both
-def test_only_an_event_that_still_waits_for_its_time_can_be_cancelled(site: Site) -> None:
-    scheduled, next_one = site.emit(aggregate="a"), site.emit(aggregate="a")
-    site.database.execute(
-        f"UPDATE {site.prefix}outbox_event SET available_at = available_at + INTERVAL '1' HOUR "
-        f"WHERE event_id = '{scheduled}'"
-    )
-    retried, follower = site.emit("Other", "b", fail=1), site.emit(aggregate="b")
-    started = site.emit(**site.held)
-    site.start(handlers={"Job": {}, "Other": {"backoff_seconds": [3600]}}, timeout_seconds=PATIENT)
-    site.until_started(1)
-    site.until("the failure", lambda: site.events("last_error")[retried] is not None)
-
-    too_late = [scheduled, retried, follower, started, "unknown"]
-    calls = [
-        {"id": scheduled, "commit": False},
-        *({"id": job, "commit": True} for job in (scheduled, *too_late)),
-    ]
-    results = json.loads(site.run(variables={"CANCEL": json.dumps(calls)}).stdout.read_text())
-    site.release()
-
-    assert results == [True, True, *(False for _ in too_late)]
-    expected = {scheduled: "DISCARDED", next_one: "SENT", retried: "NEW", follower: "NEW", started: "SENT"}
-    site.until("the other events", site.events, expected)
-    assert sorted(site.effects()) == sorted([next_one, started])

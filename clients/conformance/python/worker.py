@@ -26,7 +26,7 @@ NAME, URL, SCHEMA = os.environ["NAME"], os.environ["DATABASE_URL"], os.environ.g
 OPTIONS = in_seconds(json.loads(os.environ.get("WORKER_OPTIONS", "{}")))
 INBOX_OPTIONS = json.loads(os.environ.get("INBOX_OPTIONS", "{}"))
 HANDLERS = json.loads(os.environ.get("HANDLERS", '{"Job": {}, "Other": {}}'))
-CANCEL = json.loads(os.environ.get("CANCEL", "[]"))
+TRANSACTIONS = json.loads(os.environ.get("TRANSACTIONS", "[]"))
 PSYCOPG_ARGUMENTS = {"prepare_threshold": None} if "CONSIGN__STORE__POOLED" in os.environ else {}
 
 has_handled = ContextVar("has_handled", default=False)
@@ -127,6 +127,10 @@ def register(inbox: Any, handler: Any, task: Any, give_up: Any) -> None:
             inbox.handler(event_type, **options)(handler)
 
 
+def emit_options(step: dict[str, Any]) -> dict[str, Any]:
+    return {"event_id": step["emit"], "delay": step["delay_seconds"], "schema": SCHEMA}
+
+
 def prepare(
     inbox: Any,
     module: Any,
@@ -162,12 +166,18 @@ def prepare(
 
     register(inbox, handler, task, lambda kind, *given: run(given[0], give_up_sql(kind, *given[-2:])))
     results = []
-    for call in CANCEL:
+    for steps in TRANSACTIONS:
         with suppress(Undo), transaction() as db:
-            results.append(module.cancel(*arguments(db), call["id"], schema=SCHEMA))
-            if not call["commit"]:
-                raise Undo
-    if CANCEL:
+            for step in steps:
+                if "cancel" in step:
+                    results.append(module.cancel(*arguments(db), step["cancel"], schema=SCHEMA))
+                elif "emit" in step:
+                    module.emit(*arguments(db), "Job", step["payload"], **emit_options(step))
+                elif "sql" in step:
+                    execute(db, step["sql"])
+                else:
+                    raise Undo
+    if TRANSACTIONS:
         print(json.dumps(results))
         sys.exit(0)
 
@@ -229,12 +239,19 @@ def on_asyncio() -> None:
             async with job.finish() as db:
                 await store(db, payload)
 
-    async def cancel_all() -> list[bool]:
+    async def run_transactions() -> list[bool]:
         results = []
-        for call in CANCEL:
-            async with engine.connect() as db:
-                results.append(await cancel(db, call["id"], schema=SCHEMA))
-                await (db.commit() if call["commit"] else db.rollback())
+        for steps in TRANSACTIONS:
+            async with engine.begin() as db:
+                for step in steps:
+                    if "cancel" in step:
+                        results.append(await cancel(db, step["cancel"], schema=SCHEMA))
+                    elif "emit" in step:
+                        await emit(db, "Job", step["payload"], **emit_options(step))
+                    elif "sql" in step:
+                        await run(db, [step["sql"]])
+                    else:
+                        await db.rollback()
         await engine.dispose()
         return results
 
@@ -242,8 +259,8 @@ def on_asyncio() -> None:
     engine = create_async_engine(url, connect_args=PSYCOPG_ARGUMENTS)
     inbox = Inbox(NAME, engine, schema=SCHEMA, **INBOX_OPTIONS)
     register(inbox, handler, task, lambda kind, db, *given: run(db, give_up_sql(kind, *given)))
-    if CANCEL:
-        print(json.dumps(asyncio.run(cancel_all())))
+    if TRANSACTIONS:
+        print(json.dumps(asyncio.run(run_transactions())))
     else:
         inbox.main(**OPTIONS)
 

@@ -1,4 +1,4 @@
-// The statements that write an event to the outbox, and cancel it.
+// The statements that write an event to the outbox.
 import { createRequire } from "node:module";
 import type * as OpenTelemetry from "@opentelemetry/api";
 import type { Dialect, Value } from "./driver.js";
@@ -6,6 +6,7 @@ import { newEventId } from "./event-id.js";
 import { encode } from "./json.js";
 
 export const PAYLOAD_BYTES_MAX = 2 ** 20;
+export const ID_CHARACTERS_MAX = 64;
 const HEADERS_BYTES_MAX = 8192;
 // These keep a statement below each driver's limit on parameters, and below MySQL's `max_allowed_packet`.
 const STATEMENT_ROWS_MAX = 1000;
@@ -13,7 +14,7 @@ const STATEMENT_CHARACTERS_MAX = 2 ** 20;
 const DELAY_MS_MAX = 365 * 24 * 60 * 60 * 1000;
 
 // The database's clock decides, as it does for the relay.
-const NOW = { postgres: "statement_timestamp()", mysql: "NOW(6)" };
+export const NOW = { postgres: "statement_timestamp()", mysql: "NOW(6)" };
 const AFTER_MICROSECONDS = {
   postgres: `${NOW.postgres} + CAST(? AS DOUBLE PRECISION) * INTERVAL '1 microsecond'`,
   mysql: `${NOW.mysql} + INTERVAL ? MICROSECOND`,
@@ -49,7 +50,7 @@ export type EventRow = { event_id: string; payload: string; headers: string | nu
 /** Checks and serializes the event. */
 export function eventRow(event: OutboxEvent): EventRow {
   const id = event.id ?? newEventId();
-  text("id", id, 64);
+  text("id", id, ID_CHARACTERS_MAX);
   const hasParent = Object.keys(event.headers ?? {}).some((name) => name.toLowerCase() === "traceparent");
   const headers = { ...event.headers, ...(hasParent ? {} : traceContext()) };
   const optional = {
@@ -105,16 +106,6 @@ function insert(rows: readonly EventRow[], dialect: Dialect): Insert {
 
   const tuples = rows.map((row) => `(${columns.map((column) => expression(column, row[column])).join(", ")})`);
   return { sql: `INSERT INTO @outbox_event (${columns.join(", ")}) VALUES ${tuples.join(", ")}`, values, isReusable };
-}
-
-/**
- * Locks one row, by its primary key. A retry, or an event that waits for an earlier one of its aggregate, also has
- * a time in the future. But then a relay has set `attempts`, `last_outcome` or `consign_delay`.
- */
-export function cancelUpdate(dialect: Dialect): string {
-  return `UPDATE @outbox_event SET status = 'DISCARDED', last_outcome = 'discarded'
-    WHERE event_id = ? AND status = 'NEW' AND available_at > ${NOW[dialect]}
-      AND attempts = 0 AND last_outcome IS NULL AND consign_delay IS NULL`;
 }
 
 /** MySQL without strict mode would truncate a longer value. */

@@ -1,5 +1,6 @@
+import { cancelEvent } from "./cancel.js";
 import type { Driver, Isolation, Value } from "./driver.js";
-import { cancelUpdate, eventInserts, eventRow, type EventRow, type OutboxEvent } from "./event.js";
+import { eventInserts, eventRow, type EventRow, type OutboxEvent } from "./event.js";
 import { looksSerialized } from "./json.js";
 import { unsupportedDatabase } from "./libraries.js";
 import { type Begin, Scope, type Work } from "./scope.js";
@@ -125,16 +126,20 @@ export class Store<Tx> {
   }
 
   /**
-   * Cancels an event that was emitted with `delayMs`, in the transaction `tx`. Returns false if that is too late,
-   * because the event has become due, or if no event has this id.
+   * Cancels an event that was emitted with `delayMs`, in the transaction `tx`, and frees its id. Returns false if
+   * that is too late, because the event has become due, or if no event has this id.
    */
   async cancel(tx: Tx, eventId: string): Promise<boolean> {
-    const { driver } = this;
+    const execute = this.driver.execute?.bind(this.driver);
     if (typeof eventId !== "string") throw new TypeError("cancel() needs the event's id, which emit() has returned");
-    if (!driver.execute) throw new TypeError("cancel() needs the number of changed rows: add execute() to the driver");
+    if (!execute) throw new TypeError("cancel() needs the number of changed rows: add execute() to the driver");
     await this.#requireTransaction(tx, "cancel");
 
-    return (await driver.execute(tx, this.render(cancelUpdate(driver.dialect)), [eventId])) > 0;
+    const statements = {
+      execute: (sql: string, values: Value[]) => execute(tx, this.render(sql), values),
+      query: (sql: string, values: Value[]) => this.query(tx, sql, values),
+    };
+    return cancelEvent(statements, this.driver.dialect, eventId);
   }
 
   /**

@@ -5,8 +5,8 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search`, `by_id`, `keys`, `other_names` and `history` find the events. `sending`, `judge`, `applied`, `marker_age`, `provider`,
-//! `push` and `handler` interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
+//! `search`, `by_id`, `cancelled`, `keys`, `other_names` and `history` find the events. `sending`, `judge`, `applied`, `marker_age`,
+//! `provider`, `push` and `handler` interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
 //! sums them up. `links` has the records that the lines refer to. `reception` judges many events at once, for lists.
 //!
 //! A report has *facts*, each with the strength of its evidence, and *gaps*, which say what is unknown and why. A
@@ -34,6 +34,7 @@ use crate::reconcile::records::KEEPS_NO_RECORDS;
 
 mod applied;
 mod by_id;
+mod cancelled;
 mod handler;
 pub mod history;
 pub(crate) mod judge;

@@ -37,10 +37,13 @@ interface Settings extends Pick<HandlerOptions<Payload>, "key" | "fingerprint" |
   onUnknownOutcome?: boolean;
 }
 
+type Step =
+  { cancel: string } | { emit: string; payload: Payload; delay_seconds: number } | { sql: string } | { rollback: true };
+
 class ProviderError extends Error {}
 
 const PRISMAS_DEFAULT_TIMEOUT_MS = 5000;
-const { NAME = "", SCHEMA, LIBRARY, LOG, CANCEL } = process.env;
+const { NAME = "", SCHEMA, LIBRARY, LOG, TRANSACTIONS } = process.env;
 
 function readJson<T>(variable: string, absent = "{}"): T {
   return JSON.parse(process.env[variable] ?? absent) as T;
@@ -121,13 +124,20 @@ function register<Tx>(inbox: Inbox<Tx>, library: Library<Tx>, type: string, sett
   }
 }
 
-async function cancel<Tx>(store: Store<Tx>): Promise<never> {
+async function runTransactions<Tx>(library: Library<Tx>, store: Store<Tx>): Promise<never> {
   const rollback = new Error("rolled back on request");
   const results: boolean[] = [];
-  for (const { id, commit } of readJson<{ id: string; commit: boolean }[]>("CANCEL")) {
+  for (const steps of readJson<Step[][]>("TRANSACTIONS")) {
     const call = store.transaction(async (tx) => {
-      results.push(await store.cancel(tx, id));
-      if (!commit) throw rollback;
+      for (const step of steps) {
+        if ("rollback" in step) throw rollback;
+        if ("cancel" in step) results.push(await store.cancel(tx, step.cancel));
+        else if ("sql" in step) await library.execute(tx, step.sql);
+        else {
+          const { emit: id, payload, delay_seconds } = step;
+          await store.emit(tx, { type: "Job", id, payload, delayMs: delay_seconds * 1000 });
+        }
+      }
     });
     await call.catch((error: unknown) => {
       if (error !== rollback) throw error;
@@ -139,7 +149,7 @@ async function cancel<Tx>(store: Store<Tx>): Promise<never> {
 
 function main<Tx>(library: Library<Tx>, databaseUrl?: string): Promise<never> {
   const store = library.store({ schema: SCHEMA || undefined, logger: { warn: log("warning"), error: log("error") } });
-  if (CANCEL) return cancel(store);
+  if (TRANSACTIONS) return runTransactions(library, store);
 
   const inbox = new Inbox(NAME, store, convert<InboxOptions>(readJson("INBOX_OPTIONS")));
   const handlers = readJson<Record<string, object>>("HANDLERS", '{"Job": {}, "Other": {}}');

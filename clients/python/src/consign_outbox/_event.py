@@ -29,7 +29,7 @@ HEADERS_BYTES_MAX = 8192
 _STATEMENT_ROWS_MAX = 1000
 _STATEMENT_CHARACTERS_MAX = 2**20
 # MySQL without strict mode would truncate a longer value.
-_CHARACTERS_MAX = {
+CHARACTERS_MAX = {
     "event_id": 64,
     "event_type": 64,
     "aggregate_type": 64,
@@ -205,6 +205,7 @@ def _build_insert(table: str, rows: Sequence[_Row], on_postgres: bool) -> tuple[
     # A table may lack the columns that its producers do not use.
     columns = list(dict.fromkeys(column for row in rows for column in row))
     delay = "CAST({} AS BIGINT) * INTERVAL '1 microsecond'" if on_postgres else "INTERVAL {} MICROSECOND"
+    due = f"{now_sql(on_postgres)} + {delay}"
 
     values: dict[str, object] = {}
     tuples = []
@@ -215,25 +216,12 @@ def _build_insert(table: str, rows: Sequence[_Row], on_postgres: bool) -> tuple[
             values[name] = value
             expressions[column] = f"%({name})s"
         if "available_at" in row:
-            expressions["available_at"] = f"{_now(on_postgres)} + {delay.format(expressions['available_at'])}"
+            expressions["available_at"] = due.format(expressions["available_at"])
         tuples.append(f"({', '.join(expressions.values())})")
     return f"INSERT INTO {table} ({', '.join(columns)}) VALUES {', '.join(tuples)}", values
 
 
-def cancel_event(
-    driver: Driver[Transaction], transaction: Transaction, event_id: str, schema: str | None
-) -> bool:
-    """Discards an event that only waits for its time. A relay also postpones retries and their followers."""
-    now = _now(is_postgres(driver.dialect(transaction)))
-    sql = (
-        f"UPDATE {outbox_table(driver, schema)} SET status = 'DISCARDED', last_outcome = 'discarded' "
-        "WHERE event_id = %(id)s AND status = 'NEW' AND attempts = 0 AND last_outcome IS NULL "
-        f"AND consign_delay IS NULL AND available_at > {now}"
-    )
-    return driver.execute(transaction, sql, {"id": str(event_id)}) == 1
-
-
-def _now(on_postgres: bool) -> str:
+def now_sql(on_postgres: bool) -> str:
     return "statement_timestamp()" if on_postgres else "NOW(6)"
 
 
@@ -245,7 +233,7 @@ def _build_row(event_type: str, payload: object, options: EventFields) -> _Row:
         k: v for k, v in options.items() if v is not None
     }
     row: _Row = {}
-    for name, limit in _CHARACTERS_MAX.items():
+    for name, limit in CHARACTERS_MAX.items():
         if name in given:
             row["route_key" if name == "routing_key" else name] = text = str(given[name])
             if not 0 < len(text) <= limit:

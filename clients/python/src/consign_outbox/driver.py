@@ -4,8 +4,9 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from typing import Unpack
 
+from ._cancel import cancel_event
 from ._driver import Driver, Guard, Rows, Transaction, Values
-from ._event import Event, EventOptions, cancel_event, insert_event, insert_events
+from ._event import Event, EventOptions, insert_event, insert_events
 from ._http import AsgiApp, WsgiApp
 from ._inbox import SyncInbox
 
@@ -37,7 +38,7 @@ def emit_many(
 def cancel(
     driver: Driver[Transaction], transaction: Transaction, event_id: str, *, schema: str | None = None
 ) -> bool:
-    """Cancels a scheduled event in the transaction.
+    """Cancels a scheduled event and frees its id, in the transaction.
 
     Returns false if that is too late, because the event is due or has been tried, or if the id is unknown.
     """

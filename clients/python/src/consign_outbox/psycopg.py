@@ -13,9 +13,10 @@ from psycopg.rows import tuple_row
 from psycopg.sql import Composable
 
 from . import driver
+from ._cancel import cancel_event
 from ._driver import Guard, MergingDriver, Rows, Values
 from ._errors import unsupported
-from ._event import Event, EventOptions, cancel_event, insert_event, insert_events
+from ._event import Event, EventOptions, insert_event, insert_events
 from ._inbox import InboxOptions
 from ._worker.url import libpq_url
 
@@ -41,7 +42,7 @@ def emit_many(
 
 
 def cancel(connection: Connection[Any], event_id: str, *, schema: str | None = None) -> bool:
-    """Cancels a scheduled event in the connection's open transaction.
+    """Cancels a scheduled event and frees its id, in the connection's open transaction.
 
     Returns false if that is too late, because the event is due or has been tried, or if the id is unknown.
     """

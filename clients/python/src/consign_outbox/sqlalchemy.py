@@ -7,9 +7,10 @@ from sqlalchemy import Connection, Engine
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 from . import driver
+from ._cancel import cancel_event
 from ._driver import is_postgres
 from ._errors import unsupported
-from ._event import Event, EventOptions, cancel_event, insert_event, insert_events
+from ._event import Event, EventOptions, insert_event, insert_events
 from ._inbox import InboxOptions
 from ._sessions import SessionDriver, expect_commit, resolve
 
@@ -58,7 +59,7 @@ def _flush(db: Session | scoped_session[Any] | Connection) -> Session | Connecti
 def cancel(
     db: Session | scoped_session[Any] | Connection, event_id: str, *, schema: str | None = None
 ) -> bool:
-    """Cancels a scheduled event in the transaction of `db`, which the caller commits.
+    """Cancels a scheduled event and frees its id, in the transaction of `db`, which the caller commits.
 
     Returns false if that is too late, because the event is due or has been tried, or if the id is unknown.
     """

@@ -70,7 +70,7 @@ async def cancel(
     *,
     schema: str | None = None,
 ) -> bool:
-    """Cancels a scheduled event in the transaction of `db`, which the caller commits.
+    """Cancels a scheduled event and frees its id, in the transaction of `db`, which the caller commits.
 
     Returns false if that is too late, because the event is due or has been tried, or if the id is unknown.
     """

@@ -2,7 +2,8 @@
 //!
 //! 1. the rows of all outboxes;
 //! 2. the waiting rows of source tables whose sent rows are deleted;
-//! 3. the publish attempts and HTTP results that outlive a deleted row.
+//! 3. the publish attempts and HTTP results that outlive a deleted row;
+//! 4. the rows of cancelled events, which have another id.
 //!
 //! An event counts as absent only if every lookup has succeeded.
 //!
@@ -20,7 +21,7 @@ use consign_store::retention::OnSent;
 use futures_util::future::join_all;
 
 use super::report::{Evidence, Handoff, Reason, Report, TraceLines};
-use super::{ATTEMPTS_MAX, LocatedEvent, Tracer, sending};
+use super::{ATTEMPTS_MAX, LocatedEvent, Tracer, cancelled, sending};
 use crate::places::{Answer, Places, QueryError, Sender, query};
 
 /// The result of looking for an event.
@@ -110,7 +111,12 @@ pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) ->
         Some(EventLookup::Traced)
     } else if failures.is_empty() {
         // Remaining records show that a row was deleted only if every table has answered that it lacks the row.
-        by_remaining_records(tracer, report, &mut failures, id).await
+        match by_remaining_records(tracer, report, &mut failures, id).await {
+            None => {
+                cancelled::trace(tracer, report, &mut failures, text).await.then_some(EventLookup::Traced)
+            }
+            found => found,
+        }
     } else {
         None
     };

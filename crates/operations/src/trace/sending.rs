@@ -240,9 +240,13 @@ fn status_line(
             (Evidence::Missing, None, text)
         }
         "DISCARDED" => {
-            let text = "the event was cancelled by its producer, or discarded by an operator; the table consign_audit \
-                 lists each discard";
-            (Evidence::Recorded, None, text.into())
+            // After a cancellation, this column has the event's own id.
+            let note = error.map(|_| format!("; last_error{because}")).unwrap_or_default();
+            let text = format!(
+                "the event was cancelled by its producer, or discarded by an operator; the table consign_audit \
+                 lists each discard{note}"
+            );
+            (Evidence::Recorded, None, text)
         }
         other => (Evidence::Missing, None, format!("the status is {other:?}, which relays ignore")),
     };

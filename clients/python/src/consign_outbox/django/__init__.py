@@ -20,7 +20,8 @@ from django.http import HttpRequest, HttpResponse
 from django.utils.module_loading import autodiscover_modules
 from django.views.decorators.csrf import csrf_exempt
 
-from .._event import Event, EventOptions, cancel_event, insert_event, insert_events
+from .._cancel import cancel_event
+from .._event import Event, EventOptions, insert_event, insert_events
 from .._http import Endpoint, read_body
 from .._inbox import InboxOptions, SyncInbox
 from .._log import Warnings
@@ -76,7 +77,7 @@ def _database_in_transaction(using: str | None, call: str) -> str:
 
 
 def cancel(event_id: str, *, using: str | None = None, schema: str | None = None) -> bool:
-    """Cancels a scheduled event in the current `atomic` block. `using` is as for `emit`.
+    """Cancels a scheduled event and frees its id, in the current `atomic` block. `using` is as for `emit`.
 
     Returns false if that is too late, because the event is due or has been tried, or if the id is unknown.
     """
