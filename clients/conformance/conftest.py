@@ -10,6 +10,7 @@ import pytest
 
 import variants_node
 import variants_python
+from pgpool import PRIMARY, lagging_standby, through_pgpool
 from projects import Variant, plain_url
 from selection import IS_FULL
 from servers import Database, variable
@@ -122,6 +123,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     for program in PROGRAMS:
         is_pooled = any(markers("pooled")) and "postgres" in program.databases
         for kind in (*program.databases, *(["pgbouncer"] if is_pooled else [])):
+            if kind != "postgres" and "pgpool_site" in metafunc.fixturenames:
+                continue
             case = describe(program, kind)
             usual = {"library": program.library if kind in program.main_on else "", "database": "postgres"}
             if all(matches(case, marker.kwargs) for marker in markers("only_worker")):
@@ -148,6 +151,8 @@ def empty_site(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Site]
     program: Program
     program, kind = request.param
     program.project.prepare()
+    if "pgpool_site" in request.fixturenames:
+        kind = PRIMARY
     is_copy = kind != "mysql" and "site" in request.fixturenames
     template = request.getfixturevalue("template") if is_copy else None
     database = Database("postgres" if kind == "pgbouncer" else kind, f"worker_{uuid4().hex[:12]}", template)
@@ -165,3 +170,12 @@ def site(empty_site: Site) -> Site:
     if empty_site.database.is_mysql:  # MySQL has no templates
         empty_site.create_tables()
     return empty_site
+
+
+@pytest.fixture
+def pgpool_site(empty_site: Site) -> Iterator[Site]:
+    """Like `site`, but the workers connect to Pgpool-II, whose standby gets none of the test's writes."""
+    empty_site.create_tables()
+    empty_site.url = through_pgpool(empty_site.url)
+    with lagging_standby():
+        yield empty_site

@@ -40,7 +40,8 @@ def reserved_port() -> Iterator[int]:
 class Database:
     def __init__(self, kind: str, name: str, template: "Database | None" = None) -> None:
         self.is_mysql = kind == "mysql"
-        server = make_url(variable(f"{kind.upper()}_URL")).set(drivername=DRIVERS[kind])
+        driver = DRIVERS["mysql" if self.is_mysql else "postgres"]
+        server = make_url(variable(f"{kind.upper()}_URL")).set(drivername=driver)
         self.url = server.set(database=name)
         self._server = create_engine(server, isolation_level="AUTOCOMMIT", poolclass=NullPool)
         self._engine = create_engine(self.url)

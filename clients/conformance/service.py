@@ -188,11 +188,13 @@ class Service:
 
 
 @contextmanager
-def running(variant: Variant, database: Database, account: URL | None = None) -> Iterator[Service]:
-    server = (str(database.url.host), database.url.port or (3306 if database.is_mysql else 5432))
+def running(variant: Variant, database: Database, url: URL | None = None) -> Iterator[Service]:
+    """`url` leads to the database with another account, or through a pooler."""
+    url = url or database.url
+    server = (str(url.host), url.port or (3306 if database.is_mysql else 5432))
     with closing(Link(*server)) as link, ExitStack() as cleanup:
         service = Service(variant, database, link, Processes())
-        service.url = account or database.url
+        service.url = url
         cleanup.callback(service.processes.kill_all)
         service.start()
         yield service

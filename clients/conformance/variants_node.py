@@ -63,23 +63,21 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
     return ["node", "dist/program.js", variant.library], plain_url(url) + options
 
 
-# Only a store that sends BEGIN and COMMIT through pg itself can merge them with the marker's statements.
-MERGED = {"postgres": 3, "mysql": 8}
-SEPARATE = {"postgres": 5, "mysql": 8}
+USUAL = {"postgres": 5, "mysql": 8}
 # On MySQL, Prisma has seven statements, and prepares five of them anew each time.
 PRISMA = {"postgres": 5, "mysql": 12}
 
 VARIANTS = [
-    Variant("node", "pg", ("express", "fetch"), PROGRAM, launch, ("postgres",), round_trips=MERGED),
-    Variant("node", "mysql2", ("express", "fetch"), PROGRAM, launch, ("mysql",), round_trips=SEPARATE),
+    Variant("node", "pg", ("express", "fetch"), PROGRAM, launch, ("postgres",), round_trips=USUAL),
+    Variant("node", "mysql2", ("express", "fetch"), PROGRAM, launch, ("mysql",), round_trips=USUAL),
     Variant("node", "prisma", ("express", "fetch"), PROGRAM, launch, full=True, round_trips=PRISMA),
     Variant(
-        "node", "pg8.16", ("express",), FULL_PROGRAM, launch, ("postgres",), full=True, round_trips=MERGED
+        "node", "pg8.16", ("express",), FULL_PROGRAM, launch, ("postgres",), full=True, round_trips=USUAL
     ),
-    Variant("node", "drizzle", ("express",), FULL_PROGRAM, launch, full=True, round_trips=MERGED),
-    Variant("node", "kysely", ("fastify", "nest"), FULL_PROGRAM, launch, full=True, round_trips=SEPARATE),
-    Variant("node", "knex", ("express",), FULL_PROGRAM, launch, full=True, round_trips=SEPARATE),
-    Variant("node", "typeorm", ("express",), FULL_PROGRAM, launch, full=True, round_trips=SEPARATE),
+    Variant("node", "drizzle", ("express",), FULL_PROGRAM, launch, full=True, round_trips=USUAL),
+    Variant("node", "kysely", ("fastify", "nest"), FULL_PROGRAM, launch, full=True, round_trips=USUAL),
+    Variant("node", "knex", ("express",), FULL_PROGRAM, launch, full=True, round_trips=USUAL),
+    Variant("node", "typeorm", ("express",), FULL_PROGRAM, launch, full=True, round_trips=USUAL),
 ]
 
 

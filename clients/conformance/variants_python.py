@@ -36,7 +36,7 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
     return [sys.executable, "program.py", variant.library], sqlalchemy_url(url)
 
 
-# Only psycopg sends BEGIN and COMMIT with a statement. On MySQL, SQLAlchemy's pool adds a ROLLBACK.
+# On MySQL, SQLAlchemy's pool adds a ROLLBACK.
 ROUND_TRIPS = {
     "sqlalchemy": {"postgres": 5, "mysql": 8},
     # asyncpg prepares the handler's new statement first.
@@ -45,7 +45,7 @@ ROUND_TRIPS = {
     "django": {"postgres": 6, "mysql": 15},
     # The pool tests its connection, and the application runs a query before each request.
     "flask": {"postgres": 7, "mysql": 10},
-    "psycopg": {"postgres": 3},
+    "psycopg": {"postgres": 5},
 }
 
 

@@ -81,10 +81,6 @@ func (in *Inbox[Tx]) insertMarkerAndCopy(
 }
 
 func (in *Inbox[Tx]) readOther(ctx context.Context, op *operation[Tx], tx Tx, lock bool) (err error) {
-	query := selectOther
-	if lock && in.store.dialect == MySQL {
-		query += " LOCK IN SHARE MODE"
-	}
-	op.other, err = in.store.driver.Strings(ctx, tx, in.store.render(query), op.otherName(), op.otherKey())
+	op.other, err = in.store.driver.Strings(ctx, tx, in.renderSelect(selectOther, lock), op.otherName(), op.otherKey())
 	return err
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"consign-outbox/internal/pgpool"
 )
 
 const (
@@ -30,8 +32,9 @@ const (
 
 var (
 	errMarkerExists = errors.New("the business key has a marker, but the marker could not be read")
-	errMarkerGone   = errors.New("the transaction ended inside the handler: do not roll back or hide a database error")
-	errRollBack     = errors.New("rolled back on purpose")
+	errMarkerGone   = errors.New("the transaction ended inside the handler: do not roll back or hide a database error. " +
+		"If consumed_operation has row security, it needs a policy for UPDATE")
+	errRollBack = errors.New("rolled back on purpose")
 
 	// The codes of a missing privilege on PostgreSQL, and of one on a table or on a column on MySQL. A driver
 	// may also hide the code.
@@ -214,11 +217,17 @@ func (in *Inbox[Tx]) insertReturning(
 }
 
 func (in *Inbox[Tx]) readMarker(ctx context.Context, op *operation[Tx], tx Tx, latest bool) ([]string, error) {
-	query := selectMarker
-	if latest && in.store.dialect == MySQL {
+	return in.store.driver.Strings(ctx, tx, in.renderSelect(selectMarker, latest), op.consumer, op.key)
+}
+
+// renderSelect completes a SELECT of markers. Only MySQL takes the lock.
+func (in *Inbox[Tx]) renderSelect(query string, lock bool) string {
+	if in.store.dialect == Postgres {
+		query += pgpool.OnPrimary
+	} else if lock {
 		query += " LOCK IN SHARE MODE"
 	}
-	return in.store.driver.Strings(ctx, tx, in.store.render(query), op.consumer, op.key)
+	return in.store.render(query)
 }
 
 // finishMarker checks that the transaction still has the attempt's marker, and writes the final fingerprint.

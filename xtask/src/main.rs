@@ -47,7 +47,7 @@ usage: cargo xtask <command>
   services wipe NAME...        stop the server and delete its data, but keep its programs
   services reset               stop all servers and delete their data
   services ctl NAME ARG...     run psql against PostgreSQL, or rabbitmqctl against a RabbitMQ node
-        NAME: mysql mysql80 mariadb postgres pgbouncer postgres-replica redis nats
+        NAME: mysql mysql80 mariadb postgres pgbouncer postgres-replica pgpool redis nats
         rabbitmq rabbitmq4 rabbitmq4b rabbitmq43 rabbitmq-cluster (the nodes rabbitmqc1 rabbitmqc2 rabbitmqc3)
         rocketmq rocketmqsync (replication always times out) rocketmqflush (disk flushes time out)
         rocketmqproxy (an additional proxy for rocketmq, in cluster mode)

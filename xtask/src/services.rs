@@ -10,8 +10,8 @@
 //! - [`archive`], [`maven`], [`python`], [`conda`], [`cache`], [`program`] and [`relocation`] turn packages into
 //!   runnable programs.
 //! - [`server`] starts and stops servers, using [`process`] and [`probe`] to check their state.
-//! - [`database`], [`postgres`], [`rabbitmq`], [`rocketmq`], [`rocketmq4`], [`kafka`], [`aws`] and
-//!   [`certificate`] configure them.
+//! - [`database`], [`postgres`], [`pgpool`], [`rabbitmq`], [`rocketmq`], [`rocketmq4`], [`kafka`], [`aws`]
+//!   and [`certificate`] configure them.
 
 pub mod archive;
 pub mod aws;
@@ -23,6 +23,7 @@ mod database;
 pub mod host;
 mod kafka;
 mod maven;
+mod pgpool;
 pub mod postgres;
 mod probe;
 pub mod process;
@@ -109,6 +110,9 @@ pub fn variables(site: &Site, service: Service) -> Vec<(String, String)> {
     }
     if matches!(service, Service::Sqs | Service::Sns) {
         variables.extend(aws::CLIENT_VARIABLES.map(|(name, value)| (name.into(), value.into())));
+    }
+    if service == Service::Pgpool {
+        variables.extend(pgpool::node_variables(site));
     }
     if service.is_kafka() {
         let name = format!("CONSIGN_TEST_{}_DATA", service.name().to_uppercase());

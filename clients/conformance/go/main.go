@@ -34,6 +34,9 @@ func onPgx(pool *pgxpool.Pool) program.Library[pgx.Tx] {
 			return err
 		},
 		Commit: func(ctx context.Context, tx pgx.Tx) error { return tx.Commit(ctx) },
+		Nest: func(ctx context.Context, tx pgx.Tx, work func(pgx.Tx) error) error {
+			return pgx.BeginFunc(ctx, tx, work)
+		},
 	}
 }
 

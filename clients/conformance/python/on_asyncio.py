@@ -59,6 +59,10 @@ async def batch(calls: list[dict[str, Any]], results: list[str]) -> None:
 
 
 async def handler(session: AsyncSession, order: fixture.Order) -> None:
+    if "undo" in order:
+        nested = await session.begin_nested()
+        await session.execute(text(order["undo"]))
+        await nested.rollback()
     for statement in order["sql"]:
         await session.execute(text(statement))
     if "ignore" in order:

@@ -74,6 +74,10 @@ def execute(statement: str) -> None:
 
 
 def handler(order: fixture.Order) -> None:
+    if "undo" in order:
+        with transaction.atomic():
+            execute(order["undo"])
+            transaction.set_rollback(True)
     for statement in order["sql"]:
         execute(statement)
     if "ignore" in order:

@@ -64,6 +64,10 @@ def batch(calls: list[dict[str, Any]], results: list[str]) -> None:
 
 
 def handler(_: object, order: fixture.Order) -> None:
+    if "undo" in order:
+        with db.session.begin_nested() as nested:
+            db.session.execute(text(order["undo"]))
+            nested.rollback()
     for statement in order["sql"]:
         db.session.execute(text(statement))
     if "ignore" in order:

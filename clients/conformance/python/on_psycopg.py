@@ -39,6 +39,9 @@ def once(key: str, options: dict[str, Any], order: fixture.Order, after: list[st
 
 
 def handler(connection: psycopg.Connection[Any], order: fixture.Order) -> None:
+    if "undo" in order:
+        with connection.transaction(force_rollback=True):
+            connection.execute(order["undo"])
     for statement in order["sql"]:
         connection.execute(statement)
     if "ignore" in order:

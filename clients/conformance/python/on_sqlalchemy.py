@@ -47,6 +47,10 @@ def batch(calls: list[dict[str, Any]], results: list[str]) -> None:
 
 
 def handler(session: Session, order: fixture.Order) -> None:
+    if "undo" in order:
+        with session.begin_nested() as nested:
+            session.execute(text(order["undo"]))
+            nested.rollback()
     for statement in order["sql"]:
         session.execute(text(statement))
     if "ignore" in order:

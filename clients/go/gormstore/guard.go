@@ -7,6 +7,7 @@ import (
 	"gorm.io/gorm"
 
 	"consign-outbox/internal/guard"
+	"consign-outbox/internal/pgpool"
 )
 
 // guardedTx refuses to end the transaction. database/sql itself refuses statements once it has ended.
@@ -27,10 +28,15 @@ func (t *guardedTx) ExecContext(ctx context.Context, query string, args ...any) 
 	if err := t.guard.Check(query); err != nil {
 		return nil, err
 	}
-	if guard.IsSavepoint(query) {
-		return unprepared(t.inner).ExecContext(ctx, query, args...)
+	if !guard.IsSavepoint(query) {
+		return t.inner.ExecContext(ctx, query, args...)
 	}
-	return t.inner.ExecContext(ctx, query, args...)
+
+	result, err := unprepared(t.inner).ExecContext(ctx, query, args...)
+	if err == nil && t.root.Name() == "postgres" && pgpool.LeavesPrimary(query) {
+		_, err = unprepared(t.inner).ExecContext(ctx, pgpool.StayOnPrimary)
+	}
+	return result, err
 }
 
 func (t *guardedTx) QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error) {

@@ -7,14 +7,15 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"consign-outbox/internal/guard"
+	"consign-outbox/internal/pgpool"
 )
 
 // guardedTx refuses to end the transaction. pgx itself refuses statements once the transaction has ended.
 type guardedTx struct {
 	pgx.Tx
 	guard *guard.Guard
-	// isSavepoint means that the application began this transaction, and may end it.
-	isSavepoint bool
+	// parent is set if the application began this transaction as a savepoint, and may end it.
+	parent pgx.Tx
 }
 
 func (t guardedTx) Begin(ctx context.Context) (pgx.Tx, error) {
@@ -25,28 +26,36 @@ func (t guardedTx) Begin(ctx context.Context) (pgx.Tx, error) {
 	if err != nil {
 		return nil, err
 	}
-	return guardedTx{Tx: nested, guard: t.guard, isSavepoint: true}, nil
+	return guardedTx{Tx: nested, guard: t.guard, parent: t.Tx}, nil
 }
 
 func (t guardedTx) Commit(ctx context.Context) error {
-	if t.isSavepoint {
+	if t.parent != nil {
 		return t.Tx.Commit(ctx)
 	}
 	return t.guard.Refuse("COMMIT")
 }
 
 func (t guardedTx) Rollback(ctx context.Context) error {
-	if t.isSavepoint {
-		return t.Tx.Rollback(ctx)
+	if t.parent == nil {
+		return t.guard.Refuse("ROLLBACK")
 	}
-	return t.guard.Refuse("ROLLBACK")
+	if err := t.Tx.Rollback(ctx); err != nil {
+		return err
+	}
+	_, err := t.parent.Exec(ctx, pgpool.StayOnPrimary)
+	return err
 }
 
 func (t guardedTx) Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error) {
 	if err := t.guard.Check(sql); err != nil {
 		return pgconn.CommandTag{}, err
 	}
-	return t.Tx.Exec(ctx, sql, args...)
+	tag, err := t.Tx.Exec(ctx, sql, args...)
+	if err == nil && pgpool.LeavesPrimary(sql) {
+		_, err = t.Tx.Exec(ctx, pgpool.StayOnPrimary)
+	}
+	return tag, err
 }
 
 func (t guardedTx) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {

@@ -19,8 +19,6 @@ export interface Driver<Tx> {
   transaction<T>(work: (tx: Tx) => Promise<T>, isolation?: Isolation): Promise<T>;
   /** @internal Like `transaction`, for a library whose own time limit would end a handler's transaction. */
   untimedTransaction?<T>(work: (tx: Tx) => Promise<T>, isolation?: Isolation): Promise<T>;
-  /** @internal Like `transaction`, for a library that can send the bracket's statements with BEGIN and COMMIT. */
-  bracketedTransaction?<T>(work: (tx: Tx) => Promise<T>, isolation?: Isolation, bracket?: Bracket): Promise<T>;
   /**
    * Set this if `transaction` throws when PostgreSQL answers COMMIT with a rollback. Otherwise the store
    * finds an aborted transaction with one more statement.
@@ -36,6 +34,11 @@ export interface Driver<Tx> {
    * and `cancel` needs it.
    */
   execute?(tx: Tx, sql: string, values: Value[]): Promise<number>;
+  /**
+   * @internal Like `execute`, for a statement that runs for each message. `first` is the first such statement of the
+   * transaction. No statement is shared with another `first`, so that a reset shows before the handler runs.
+   */
+  executePrepared?(tx: Tx, statement: Statement, first: Statement): Promise<number>;
   /** @internal Closes a statement that will not run again, for a library that keeps each text prepared. */
   unprepare?(tx: Tx, sql: string): void;
   /**
@@ -57,15 +60,8 @@ export interface Statement {
   values: Value[];
 }
 
-/** The first and the last statement of a transaction. The work runs them, unless the driver does. */
-export interface Bracket {
-  readonly first: Statement;
-  readonly last: Statement;
-  /** Set by a driver that runs both statements: the number of rows that `first` has changed. The work awaits it. */
-  firstCount?: Promise<number>;
-  /** Set by the work, if that driver must run `last` before COMMIT. */
-  needsLast?: boolean;
-}
+/** @internal The connection's session no longer has a prepared statement. The connection will prepare no other. */
+export class StatementLostError extends Error {}
 
 /** @internal */
 export interface PoolDescription {

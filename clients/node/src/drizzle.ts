@@ -1,4 +1,4 @@
-import type { Bracket, Driver, Isolation } from "./driver.js";
+import type { Driver } from "./driver.js";
 import { requireLibrary } from "./libraries.js";
 import { mysqlDriver } from "./mysql2.js";
 import { watchPool } from "./outside.js";
@@ -56,21 +56,18 @@ export function drizzleStore<Tx extends object>(
     return tx;
   }
 
-  const open = <T>(work: Work<Tx, T>, isolation?: Isolation, bracket?: Bracket) => {
-    const onClient = async (client: object) => work(await transactionOn(client));
-    return base.bracketedTransaction?.(onClient, isolation, bracket) ?? base.transaction(onClient, isolation);
-  };
+  const executePrepared = base.executePrepared?.bind(base);
   const driver: Driver<Tx> = {
     dialect: base.dialect,
     detectsRollback: true,
-    transaction: open,
-    bracketedTransaction: open,
+    transaction: (work, isolation) => base.transaction(async (client) => work(await transactionOn(client)), isolation),
     isInTransaction(tx) {
       requireLibrary("Drizzle", tx, "session");
       return base.isInTransaction(clientOf(tx));
     },
     query: (tx, sql, values) => base.query(clientOf(tx), sql, values),
     execute: (tx, sql, values) => base.execute(clientOf(tx), sql, values),
+    executePrepared: executePrepared && ((tx, ...statements) => executePrepared(clientOf(tx), ...statements)),
     unprepare: (tx, sql) => base.unprepare?.(clientOf(tx), sql),
     describePool: () => base.describePool(),
     async guard(tx, guard) {

@@ -39,7 +39,7 @@ interface LostConnection {
 
 /** Returns a `begin` whose error says so if idleness has ended the transaction. */
 export function explainIdleEnd<Tx>(store: Store<Tx>, begin: Begin<Tx>): Begin<Tx> {
-  return async (work, bracket) => {
+  return async (work) => {
     let lost: LostConnection | undefined;
     try {
       return await begin(async (tx) => {
@@ -49,7 +49,7 @@ export function explainIdleEnd<Tx>(store: Store<Tx>, begin: Begin<Tx>): Begin<Tx
           if (!isDecision(error)) lost = await findLostConnection(store);
           throw error;
         }
-      }, bracket);
+      });
     } catch (error) {
       if (isDecision(error)) throw error;
       const isIdle = reportsIdleness(error) || (lost && (await wasIdle(store, lost)));

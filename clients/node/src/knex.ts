@@ -8,6 +8,7 @@ import {
   type Value,
 } from "./driver.js";
 import { requireLibrary, unsupportedDatabase } from "./libraries.js";
+import { leavesPrimary, STAY_ON_PRIMARY } from "./pgpool.js";
 import { Store, type StoreOptions } from "./store.js";
 import { cannotDerive } from "./worker/database-url.js";
 import { type MysqlSettings, mysqlUrl } from "./worker/mysql-url.js";
@@ -66,7 +67,7 @@ export function knexStore<Tx extends { isTransaction?: boolean }>(
     query: async (tx, sql, values) => (await send(tx, sql, values)).rows,
     execute: async (tx, sql, values) => (await send(tx, sql, values)).rowCount,
     describePool: () => describePool(internals(knex).client),
-    guard: (tx, guard) => override(guardClient(tx, guard), refused(guard, "commit", "rollback")),
+    guard: (tx, guard) => override(guardClient(tx, guard, internals(knex).client), refused(guard, "commit", "rollback")),
   };
   return new Store(driver, options);
 }
@@ -86,17 +87,29 @@ function describePool<Tx>(client: Client<Tx>): PoolDescription {
 }
 
 /** Knex sends its own COMMIT through the original client. */
-function guardClient<Tx extends object>(tx: Tx, guard: Guard): Tx {
+function guardClient<Tx extends object>(tx: Tx, guard: Guard, root: Client<Tx>): Tx {
   const transaction = tx as Internals<Tx>;
   const client = (originals.get(transaction.client) ?? transaction.client) as Client<Tx>;
+  if (client === transaction.client) stayOnPrimary(client, root);
   const guarded = Object.create(client) as Client<Tx>;
   guarded.query = (connection, query) => {
     const statement = typeof query === "string" ? { sql: query } : query;
     return guard.run(statement.sql, (sql) => client.query(connection, sql === statement.sql ? query : sql));
   };
   guarded.transaction = (work, ...rest) =>
-    client.transaction((nested) => work(guardClient(nested, guard)), ...rest);
+    client.transaction((nested) => work(guardClient(nested, guard, root)), ...rest);
   originals.set(guarded, client);
   transaction.client = guarded;
   return tx;
+}
+
+/** Knex also rolls back to a savepoint through the original client, which then accepts no further statement. */
+function stayOnPrimary<Tx>(client: Client<Tx>, root: Client<Tx>): void {
+  if (DIALECTS[client.dialect] !== "postgres") return;
+  const send = client.query.bind(client);
+  client.query = (connection, query) => {
+    const sent = send(connection, query);
+    if (typeof query !== "string" || !leavesPrimary(query, "postgres")) return sent;
+    return sent.then((result) => root.query(connection, STAY_ON_PRIMARY).then(() => result));
+  };
 }

@@ -3,7 +3,9 @@ import type { Dialect, Statement, Value } from "./driver.js";
 import { causes, databaseCode } from "./errors.js";
 import { POSTGRES_WAIT_LIMIT } from "./lock-wait.js";
 
-export const MARKER_LOST = "the transaction ended inside the handler: do not roll back or hide a database error";
+export const MARKER_LOST =
+  "the transaction ended inside the handler: do not roll back or hide a database error. " +
+  "If consumed_operation has row security, it needs a policy for UPDATE";
 export const OF_KEY = "consumer_name = ? AND business_key = ?";
 
 const INTO_MARKER = "INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint)";
@@ -57,7 +59,7 @@ export function insertCopy(copy: Row, dialect: Dialect): Statement {
 
 /**
  * Replaces the provisional fingerprint in both rows. The cast fails if the marker no longer has that fingerprint,
- * which also stops a COMMIT that is already on its way.
+ * because a driver need not return the rows or the count of a statement that starts with WITH.
  */
 export function postgresFinalize(marker: Row, copy: Row | undefined, provisional: string): Statement {
   const sql = `WITH marker AS (${FINALIZE} RETURNING 1)${copy ? `, copy AS (${FINALIZE})` : ""}

@@ -7,7 +7,7 @@
 // NAME. `handle` and `once` use NAME. So that a key is applied once on either path, an attempt also writes a *copy*
 // of its marker under the other name, where every version of the package finds it.
 import { randomBytes, randomUUID } from "node:crypto";
-import type { Bracket, Statement } from "./driver.js";
+import { type Statement, StatementLostError } from "./driver.js";
 import { isAccessDenied } from "./errors.js";
 import { isSameOperation, KEY_CHARACTERS_MAX } from "./identity.js";
 import { LIMITED_MYSQL_SELECT, limitMysqlWait, throwIfLocked } from "./lock-wait.js";
@@ -24,6 +24,7 @@ import {
   postgresInsertMarker,
   type Row,
 } from "./marker-statements.js";
+import { onPrimary } from "./pgpool.js";
 import { ConflictError, PartlyAppliedError } from "./result.js";
 import { type Begin, Scope, type Work } from "./scope.js";
 import type { Store } from "./store.js";
@@ -58,8 +59,8 @@ interface Plan {
   provisional: string | undefined;
   insert: Statement;
   insertIncludesCopy: boolean;
-  /** Has `insert`, and the statement that finalizes the rows on PostgreSQL. */
-  bracket: Bracket | undefined;
+  /** Only the inbox's own transactions prepare statements. */
+  mayPrepare: boolean;
 }
 
 /** `unavailable` means that the database cannot store a marker now. */
@@ -85,7 +86,7 @@ export class Markers<Tx> {
     work: Work<Tx, unknown>,
   ): Promise<boolean> {
     const canUpdate = (this.#canUpdate ??= await this.#tryUpdate(begin));
-    const plan = this.#plan(marker, canUpdate);
+    const plan = this.#plan(marker, canUpdate, !isJoined);
 
     const { driver } = this.store;
     const isMysql = driver.dialect === "mysql";
@@ -137,12 +138,13 @@ export class Markers<Tx> {
         // A duplicate keeps this marker too, because consign's verification looks for it.
         await this.#finalize(tx, plan, hasCopy);
         return true;
-      }, plan.bracket);
+      });
       if (hasMarked) return other === undefined;
     } catch (error) {
       // eslint-disable-next-line preserve-caught-error -- the cause would put the cast's code into the stored reason
       if (isMarkerLost(error)) throw new Error(MARKER_LOST);
       if (!isAborted) throw error;
+      if (error instanceof StatementLostError) return this.apply(marker, begin, isJoined, work);
       stored = await begin(read).catch(() => undefined);
       if (stored === undefined) throw error;
     }
@@ -155,7 +157,8 @@ export class Markers<Tx> {
   /** Returns true if `apply` would not run its work. It does not see or wait for a marker that is not committed. */
   async exists(tx: Tx, marker: Marker): Promise<boolean> {
     const values = [marker, copyOf(marker)].flatMap(({ name, key }) => [name, key]);
-    return (await this.store.query(tx, `${SELECT} UNION ALL ${SELECT}${NO_VERSION}`, values)).length > 0;
+    const sql = onPrimary(`${SELECT} UNION ALL ${SELECT}${NO_VERSION}`, this.store.driver.dialect);
+    return (await this.store.query(tx, sql, values)).length > 0;
   }
 
   /** For a marker that `exists` has found. Like `apply`, it throws unless the message is a duplicate. */
@@ -202,14 +205,14 @@ export class Markers<Tx> {
     }
   }
 
-  #plan(marker: Marker, canUpdate: boolean): Plan {
+  #plan(marker: Marker, canUpdate: boolean, mayPrepare: boolean): Plan {
     const { driver } = this.store;
     const provisional = canUpdate ? PROVISIONAL + randomBytes(28).toString("hex") : undefined;
     const row = { ...marker, fingerprint: provisional ?? marker.fingerprint };
     const copy = marker.isFromQueue ? undefined : copyOf(row);
     if (driver.dialect === "mysql") {
       const insert = this.#render(insertMarker(row));
-      return { marker, copy, provisional, insert, insertIncludesCopy: false, bracket: undefined };
+      return { marker, copy, provisional, insert, insertIncludesCopy: false, mayPrepare };
     }
 
     // If a statement for both rows counts none, only a provisional fingerprint shows whose marker the table has.
@@ -217,17 +220,17 @@ export class Markers<Tx> {
     const included = keepsExisting && provisional ? copy : undefined;
     const limitsWait = Boolean(marker.isPushed);
     const insert = this.#render(postgresInsertMarker(row, { limitsWait, keepsExisting, copy: included }));
-    const last = provisional && this.#render(postgresFinalize(marker, copy, provisional));
-    const bracket = last ? { first: insert, last } : undefined;
-    return { marker, copy, provisional, insert, insertIncludesCopy: Boolean(included), bracket };
+    return { marker, copy, provisional, insert, insertIncludesCopy: Boolean(included), mayPrepare };
   }
 
   /** Returns false, or throws, if a row exists. */
-  async #insert(tx: Tx, { insert: { sql, values }, bracket }: Plan): Promise<boolean> {
+  async #insert(tx: Tx, plan: Plan): Promise<boolean> {
     const { driver } = this.store;
-    if (driver.dialect === "postgres" && driver.execute) {
-      return (await (bracket?.firstCount ?? driver.execute(tx, sql, values))) === 1;
+    const { sql, values } = plan.insert;
+    if (plan.mayPrepare && driver.executePrepared) {
+      return (await driver.executePrepared(tx, plan.insert, plan.insert)) === 1;
     }
+    if (driver.dialect === "postgres" && driver.execute) return (await driver.execute(tx, sql, values)) === 1;
     await driver.query(tx, sql, values);
     return true;
   }
@@ -243,11 +246,12 @@ export class Markers<Tx> {
   }
 
   /** Makes the transaction fail unless it still has the marker that it inserted. */
-  async #finalize(tx: Tx, { marker, copy, provisional, bracket }: Plan, hasCopy: boolean): Promise<void> {
+  async #finalize(tx: Tx, { marker, copy, provisional, insert, mayPrepare }: Plan, hasCopy: boolean): Promise<void> {
     const { driver } = this.store;
-    if (bracket) {
-      if (bracket.firstCount) bracket.needsLast = true;
-      else await driver.query(tx, bracket.last.sql, bracket.last.values);
+    if (provisional && driver.dialect === "postgres") {
+      const update = this.#render(postgresFinalize(marker, copy, provisional));
+      if (mayPrepare && driver.executePrepared) await driver.executePrepared(tx, update, insert);
+      else await driver.query(tx, update.sql, update.values);
       return;
     }
 
@@ -268,7 +272,8 @@ export class Markers<Tx> {
   }
 
   async #read(tx: Tx, { name, key }: Row, clauses = ""): Promise<string | null | undefined> {
-    return (await this.store.query(tx, SELECT + clauses, [name, key]))[0];
+    const sql = onPrimary(SELECT, this.store.driver.dialect) + clauses;
+    return (await this.store.query(tx, sql, [name, key]))[0];
   }
 }
 

@@ -1,9 +1,9 @@
 import type { ClientBase, Pool } from "pg";
-import { type Bracket, type Driver, type Guard, type Isolation, override, refused } from "./driver.js";
+import { type Driver, type Guard, type Isolation, override, refused } from "./driver.js";
 import { databaseCode } from "./errors.js";
 import { requireLibrary } from "./libraries.js";
 import { watchPool } from "./outside.js";
-import { BracketSender, lastResult } from "./pg-bracket.js";
+import { PreparedStatements } from "./pg-prepared.js";
 import type { Work } from "./scope.js";
 import { Store, type StoreOptions } from "./store.js";
 import { describePgPool } from "./worker/postgres-url.js";
@@ -12,6 +12,8 @@ const NO_ACTIVE_TRANSACTION = "25P01";
 
 /** The error that has closed a connection. pg's later errors do not say why it is closed. */
 const closedBy = new WeakMap<object, Error>();
+/** A guarded client shares the entry of its original. */
+const prepared = new WeakMap<object, PreparedStatements>();
 
 /** Returns a store on node-postgres. Its transaction is a client on which BEGIN has run. */
 export function pgStore(pool: Pool, options?: StoreOptions): Store<ClientBase> {
@@ -21,31 +23,19 @@ export function pgStore(pool: Pool, options?: StoreOptions): Store<ClientBase> {
 
 /** @internal */
 export function pgDriver(pool: Pool): Driver<ClientBase> {
-  const sender = new BracketSender();
-
-  async function transaction<T>(work: Work<ClientBase, T>, isolation?: Isolation, bracket?: Bracket): Promise<T> {
+  async function transaction<T>(work: Work<ClientBase, T>, isolation?: Isolation): Promise<T> {
     const client = await pool.connect();
     // Without a listener, a lost connection would end the process. The query that it affects still fails.
     const remember = (error: Error) => void (closedBy.has(client) || closedBy.set(client, error));
     client.on("error", remember);
     let isBroken = false;
     try {
-      const begin = isolation ? `BEGIN ISOLATION LEVEL ${isolation}` : "BEGIN";
-      let commitWithLast = "";
-      if (bracket && BracketSender.supports(client)) {
-        bracket.firstCount = sender.open(client, begin, bracket).then(({ firstCount, last }) => {
-          commitWithLast = `${last}; COMMIT`;
-          return firstCount;
-        });
-        await bracket.firstCount.catch(() => {}); // the work decides what the error means
-      } else {
-        await client.query(begin);
-      }
+      await client.query(isolation ? `BEGIN ISOLATION LEVEL ${isolation}` : "BEGIN");
 
       const value = await work(client);
 
       requireConnected(client);
-      const { command } = lastResult(await client.query(bracket?.needsLast ? commitWithLast : "COMMIT"));
+      const { command } = await client.query("COMMIT");
       if (command !== "COMMIT") throw new Error("PostgreSQL rolled back, because a statement had failed");
       return value;
     } catch (error) {
@@ -61,7 +51,6 @@ export function pgDriver(pool: Pool): Driver<ClientBase> {
     dialect: "postgres",
     detectsRollback: true,
     transaction,
-    bracketedTransaction: transaction,
     async isInTransaction(client) {
       requireLibrary("pg", client, "query");
       if ("totalCount" in client) return false; // a pool
@@ -80,10 +69,20 @@ export function pgDriver(pool: Pool): Driver<ClientBase> {
       return (await client.query<Record<string, unknown>>(sql, values)).rows;
     },
     execute: async (client, sql, values) => (await client.query(sql, values)).rowCount ?? 0,
+    executePrepared: (client, statement, first) => preparedOn(client).execute(client, statement, first),
     describePool: () => describePgPool(pool),
-    guard: (client, guard) =>
-      override(client, { ...refused(guard, "release", "end"), query: guardedQuery(client, guard) }),
+    guard(client, guard) {
+      const guarded = override(client, { ...refused(guard, "release", "end"), query: guardedQuery(client, guard) });
+      prepared.set(guarded, preparedOn(client));
+      return guarded;
+    },
   };
+}
+
+function preparedOn(client: ClientBase): PreparedStatements {
+  const statements = prepared.get(client) ?? new PreparedStatements();
+  prepared.set(client, statements);
+  return statements;
 }
 
 function requireConnected(client: ClientBase): void {

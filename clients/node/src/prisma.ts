@@ -1,6 +1,7 @@
 import { setImmediate } from "node:timers/promises";
-import { type Driver, type Guard, type Isolation, override } from "./driver.js";
+import { type Dialect, type Driver, type Guard, type Isolation, override } from "./driver.js";
 import { requireLibrary } from "./libraries.js";
+import { STAY_ON_PRIMARY } from "./pgpool.js";
 import { Scope } from "./scope.js";
 import { Store, type StoreOptions } from "./store.js";
 
@@ -64,7 +65,7 @@ export function prismaStore<Tx extends RawClient>(
       ? undefined
       : (work, isolation) => root.$transaction(work, { ...isolated(isolation), timeout: NO_TIMEOUT_MS }),
     // Prisma prepares every raw statement, but MySQL cannot prepare SAVEPOINT.
-    savepoint: (tx, work) => (tx as Tx & Transactor<Tx>).$transaction(work),
+    savepoint: (tx, work) => runNested(tx, options.dialect, work),
     isInTransaction(tx) {
       requireLibrary("Prisma", tx, "$executeRawUnsafe");
       return !("$connect" in tx && tx.$connect);
@@ -80,7 +81,7 @@ export function prismaStore<Tx extends RawClient>(
     },
     execute: (tx, sql, values) => tx.$executeRawUnsafe(sql, ...values),
     queryOutside: queryRoot && ((sql, values) => queryRoot(sql, ...values)),
-    guard: guardClient,
+    guard: (tx, guard) => guardClient(tx, guard, options.dialect),
   };
   return new Store(driver, options);
 }
@@ -140,7 +141,22 @@ function watchExtensions<Tx>(prisma: Transactor<Tx>, onMovedWrite: () => void): 
   });
 }
 
-function guardClient<Tx extends RawClient>(tx: Tx, guard: Guard): Tx {
+async function runNested<Tx extends RawClient, T>(
+  tx: Tx,
+  dialect: Dialect,
+  work: (nested: Tx) => Promise<T>,
+  options?: unknown,
+): Promise<T> {
+  try {
+    return await (tx as Tx & Transactor<Tx>).$transaction(work, options);
+  } catch (error) {
+    // If this fails, so does the transaction's next statement.
+    if (dialect === "postgres") await Promise.allSettled([tx.$executeRawUnsafe(STAY_ON_PRIMARY)]);
+    throw error;
+  }
+}
+
+function guardClient<Tx extends RawClient>(tx: Tx, guard: Guard, dialect: Dialect): Tx {
   const raw = (send: Method) => {
     return (statement: Statement, ...values: unknown[]): unknown => {
       const strings = typeof statement === "string" ? [statement] : statement;
@@ -153,13 +169,14 @@ function guardClient<Tx extends RawClient>(tx: Tx, guard: Guard): Tx {
   };
   const nest = async (work: ((nested: Tx) => Promise<unknown>) | Promise<unknown>[], options: unknown) => {
     guard.check("");
-    return (tx as Tx & Transactor<Tx>).$transaction(async (nested) => {
-      if (typeof work === "function") return work(guardClient(nested, guard));
+    const run = async (nested: Tx) => {
+      if (typeof work === "function") return work(guardClient(nested, guard, dialect));
       // Prisma would commit a list of queries by itself, on another connection.
       const results: unknown[] = [];
       for (const query of work) results.push(await query);
       return results;
-    }, options);
+    };
+    return runNested(tx, dialect, run, options);
   };
   return new Proxy(tx, {
     get(_, name): unknown {

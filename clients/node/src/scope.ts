@@ -2,13 +2,14 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { findControl } from "./control.js";
-import type { Bracket, Driver, Guard } from "./driver.js";
+import type { Driver, Guard } from "./driver.js";
 import { databaseCode } from "./errors.js";
 import { IdleTime } from "./idle-time.js";
+import { leavesPrimary, STAY_ON_PRIMARY } from "./pgpool.js";
 
 export type Work<Tx, T> = (tx: Tx) => Promise<T>;
 /** Runs the work in a transaction or in a savepoint. */
-export type Begin<Tx> = <T>(work: Work<Tx, T>, bracket?: Bracket) => Promise<T>;
+export type Begin<Tx> = <T>(work: Work<Tx, T>) => Promise<T>;
 
 // MySQL rolls back the whole transaction at a deadlock, and commits each later statement by itself.
 // P2034 is Prisma's code for it.
@@ -153,7 +154,9 @@ export class Scope<Tx> implements Guard {
     const sendInTurn = async () => {
       root.#requireIntact();
       try {
-        return await root.idleTime.during(() => send(text));
+        const result = await root.idleTime.during(() => send(text));
+        if (leavesPrimary(text, this.driver.dialect)) await this.#stayOnPrimary(this.raw);
+        return result;
       } catch (cause) {
         const message = "the database rolled back the transaction after a deadlock";
         const isDeadlock = isMysql && MYSQL_DEADLOCKS.includes(databaseCode(cause) ?? "");
@@ -246,8 +249,14 @@ export class Scope<Tx> implements Guard {
       return value;
     } catch (error) {
       await send("ROLLBACK TO SAVEPOINT").catch((cause: unknown) => this.#preventCommit(raw, cause));
+      await this.#stayOnPrimary(raw);
       throw error;
     }
+  }
+
+  /** If this fails, so does the transaction's next statement. */
+  async #stayOnPrimary(raw: Tx): Promise<void> {
+    if (this.driver.dialect === "postgres") await settled(this.driver.query(raw, STAY_ON_PRIMARY, []));
   }
 
   /** Prisma and Knex hide the error of a rollback to a savepoint that no longer exists. */

@@ -162,11 +162,7 @@ export class Store<Tx> {
   begin(isolation?: Isolation): Begin<Tx> {
     this.#checkIsolation(isolation);
     const { driver } = this;
-    return async (work, bracket) => {
-      const open: Begin<Tx> = (inner) =>
-        driver.bracketedTransaction?.(inner, isolation, bracket) ?? driver.transaction(inner, isolation);
-      return Scope.open(driver, open, work);
-    };
+    return async (work) => Scope.open(driver, (inner) => driver.transaction(inner, isolation), work);
   }
 
   /** @internal Like `begin`, but without the library's own time limit. */

@@ -17,6 +17,8 @@ pub enum Service {
     Pgbouncer,
     /// A synchronous standby of `postgres`, which is copied again at every start.
     PostgresReplica,
+    /// Pgpool-II with load balancing, in front of a primary and a standby of its own.
+    Pgpool,
     /// Redis, with a TLS listener. Persistence is off because it is used as a cache.
     Redis,
     Nats,
@@ -144,6 +146,7 @@ static MYSQL80: Package =
 static MARIADB: Package = unpinned("mariadb", "bookworm", &["mariadb-server-core", "mariadb-client-core"]);
 static POSTGRES: Package = unpinned("postgres17", "trixie", &["postgresql-17"]);
 static PGBOUNCER: Package = unpinned("pgbouncer", "trixie", &["pgbouncer"]);
+static PGPOOL: Package = unpinned("pgpool", "trixie", &["pgpool2", "libpam0g", "libaudit1"]);
 static REDIS: Package = unpinned("redis", "bookworm", &["redis-server", "redis-tools"]);
 static NATS: Package = unpinned("nats", "bookworm", &["nats-server"]);
 static RABBITMQ: Package = unpinned("rabbitmq", "bookworm", &["rabbitmq-server"]);
@@ -208,13 +211,14 @@ impl RocketmqPorts {
 }
 
 impl Service {
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 29] = [
         Self::Mysql,
         Self::Mysql80,
         Self::Mariadb,
         Self::Postgres,
         Self::Pgbouncer,
         Self::PostgresReplica,
+        Self::Pgpool,
         Self::Redis,
         Self::Nats,
         Self::Rabbitmq,
@@ -263,6 +267,7 @@ impl Service {
             Self::Postgres => "postgres",
             Self::Pgbouncer => "pgbouncer",
             Self::PostgresReplica => "postgres-replica",
+            Self::Pgpool => "pgpool",
             Self::Redis => "redis",
             Self::Nats => "nats",
             Self::Rabbitmq => "rabbitmq",
@@ -295,6 +300,7 @@ impl Service {
             Self::Mariadb => &MARIADB,
             Self::Postgres | Self::PostgresReplica => &POSTGRES,
             Self::Pgbouncer => &PGBOUNCER,
+            Self::Pgpool => &PGPOOL,
             Self::Redis => &REDIS,
             Self::Nats => &NATS,
             Self::Rabbitmq => &RABBITMQ,
@@ -359,6 +365,7 @@ impl Service {
             Self::Postgres => 32,
             Self::Pgbouncer => 33,
             Self::PostgresReplica => 34,
+            Self::Pgpool => 35,
             Self::Rabbitmq => 72,
             Self::Rabbitmq4 => 74,
             Self::Rabbitmq4b => 75,
@@ -412,8 +419,16 @@ impl Service {
         self.port(base) + 200
     }
 
+    /// Returns the ports of the primary and the standby behind Pgpool-II.
+    pub fn pgpool_node_ports(base: u16) -> [u16; 2] {
+        [1, 2].map(|offset| Self::Pgpool.port(base) + offset)
+    }
+
     /// Returns the internal ports that must be free before the service starts.
     pub fn inner_ports(self, base: u16) -> Vec<u16> {
+        if self == Self::Pgpool {
+            return Self::pgpool_node_ports(base).into();
+        }
         if let Some(broker) = self.rocketmq4_broker_port(base) {
             // See `RocketmqPorts` for the broker's two further ports.
             return [broker - 2, broker, broker + 1]
@@ -451,7 +466,7 @@ impl Service {
         let port = self.port(base);
         match self {
             Self::Mysql | Self::Mysql80 | Self::Mariadb => format!("mysql://root@127.0.0.1:{port}/mysql"),
-            Self::Postgres | Self::Pgbouncer | Self::PostgresReplica => {
+            Self::Postgres | Self::Pgbouncer | Self::PostgresReplica | Self::Pgpool => {
                 format!("postgres://postgres@127.0.0.1:{port}/postgres")
             }
             Self::Redis => format!("redis://127.0.0.1:{port}/"),

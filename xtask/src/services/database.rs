@@ -38,6 +38,7 @@ pub fn initialisation(site: &Site, service: Service, program: &Program) -> Optio
             Some(postgres::initialisation(site, service, program))
         }
         Service::Pgbouncer
+        | Service::Pgpool
         | Service::Redis
         | Service::Nats
         | Service::Rabbitmq

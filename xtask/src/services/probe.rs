@@ -21,7 +21,7 @@ pub fn answers(service: Service, base: u16) -> bool {
             exchange(port, b"", 5).is_some_and(|bytes| bytes[4] == 10)
         }
         // Send a protocol 3.0 startup message. A reply of `R` requests or grants authentication.
-        Service::Postgres | Service::Pgbouncer | Service::PostgresReplica => {
+        Service::Postgres | Service::Pgbouncer | Service::PostgresReplica | Service::Pgpool => {
             exchange(port, POSTGRES_STARTUP, 1).is_some_and(|bytes| bytes == b"R")
         }
         Service::Redis => {

@@ -14,7 +14,9 @@ use super::catalog::Service;
 use super::process::{Leader, POLL_INTERVAL, until};
 use super::program::{self, Program};
 use super::site::Site;
-use super::{aws, certificate, database, kafka, postgres, probe, progress, rabbitmq, rocketmq, rocketmq4};
+use super::{
+    aws, certificate, database, kafka, pgpool, postgres, probe, progress, rabbitmq, rocketmq, rocketmq4,
+};
 
 /// Maximum wait for a server to exit or for a port to become free.
 const END_LIMIT: Duration = Duration::from_secs(30);
@@ -305,6 +307,7 @@ fn command(site: &Site, service: Service, program: &Program) -> Result<Command> 
         Service::Mariadb => database::mariadb(site, program),
         Service::Postgres | Service::PostgresReplica => postgres::server(site, service, program)?,
         Service::Pgbouncer => postgres::pgbouncer(site, program)?,
+        Service::Pgpool => pgpool::server(site, program)?,
         Service::Redis => database::redis(site, program),
         Service::Sqs => aws::elasticmq(site, program)?,
         Service::Sns => aws::moto(site, program),
@@ -395,6 +398,7 @@ fn end(site: &Site, service: Service) -> Result<()> {
         match service {
             // PostgreSQL waits for its clients after SIGTERM, but not after SIGINT.
             Service::Postgres | Service::PostgresReplica => leader.signal_leader(Signal::INT),
+            Service::Pgpool => leader.signal_all(Signal::INT)?,
             // Signal both the name server and the broker.
             _ if service.is_rocketmq() => leader.signal_all(Signal::TERM)?,
             // Proxies have no state, and a graceful stop takes half a minute or waits for clients.

@@ -90,7 +90,7 @@ impl Suite {
     pub fn services(self, is_full: bool) -> Vec<Service> {
         let mut services = vec![Service::Mysql, Service::Postgres, Service::Rabbitmq4];
         if self.step == Step::Clients {
-            services.push(Service::Pgbouncer);
+            services.extend([Service::Pgbouncer, Service::Pgpool]);
         } else if self.step == Step::Frameworks {
             services.push(Service::Kafka);
             if is_full {

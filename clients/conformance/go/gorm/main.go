@@ -37,5 +37,6 @@ func onGORM(db *gorm.DB) program.Library[*gorm.DB] {
 		},
 		Exec:   func(_ context.Context, tx *gorm.DB, query string) error { return tx.Exec(query).Error },
 		Commit: func(_ context.Context, tx *gorm.DB) error { return tx.Commit().Error },
+		Nest:   func(_ context.Context, tx *gorm.DB, work func(*gorm.DB) error) error { return tx.Transaction(work) },
 	}
 }

@@ -2,6 +2,7 @@
 package program
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -27,11 +28,13 @@ type Library[Tx any] struct {
 	NewStore func(...consign.Option) *consign.Store[Tx]
 	Exec     func(ctx context.Context, tx Tx, query string) error
 	Commit   func(ctx context.Context, tx Tx) error
+	// Nest runs work in the library's own nested transaction. The default is that of the store.
+	Nest func(ctx context.Context, tx Tx, work func(Tx) error) error
 }
 
 type order struct {
-	SQL                        []string
-	Ignore, Emit, Record, Then string
+	SQL                              []string
+	Undo, Ignore, Emit, Record, Then string
 }
 
 type settings struct {
@@ -218,7 +221,28 @@ func around(ctx context.Context, message consign.Metadata, attempt func(context.
 	return nil
 }
 
+// undo runs a statement in a nested transaction, and rolls that back.
+func (p *program[Tx]) undo(ctx context.Context, tx Tx, query string) error {
+	undone := errors.New("undone on request")
+	work := func(nested Tx) error { return cmp.Or(p.Exec(ctx, nested, query), undone) }
+	var err error
+	if p.Nest != nil {
+		err = p.Nest(ctx, tx, work)
+	} else {
+		err = p.store.Transact(ctx, work)
+	}
+	if errors.Is(err, undone) {
+		return nil
+	}
+	return err
+}
+
 func (p *program[Tx]) handle(ctx context.Context, tx Tx, o order) error {
+	if o.Undo != "" {
+		if err := p.undo(ctx, tx, o.Undo); err != nil {
+			return err
+		}
+	}
 	if err := p.execAll(ctx, tx, o.SQL); err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ const SPAN = { traceId: "0af7651916cd43dd8448eb211c80319c", spanId: "b7ad6b71692
 export type Listen = <Tx>(inbox: Inbox<Tx>, secret: string) => Promise<Record<string, number>>;
 
 interface Order {
+  undo?: string;
   sql?: string[];
   ignore?: string;
   emit?: string;
@@ -133,7 +134,16 @@ export async function serve<Tx>(library: Library<Tx>, listen: Listen = listenWit
     return (sql === EXISTING_ACCOUNT && library.createAccount?.(tx, 1)) || library.execute(tx, sql);
   }
 
+  async function undo(tx: Tx, sql: string) {
+    const undone = new Error("undone on request");
+    const work = (nested: Tx) => execute(nested, sql).then(() => Promise.reject(undone));
+    await (library.nest?.(tx, work) ?? inbox.store.transaction(work, { tx })).catch((error: unknown) => {
+      if (error !== undone) throw error;
+    });
+  }
+
   async function handler(tx: Tx, order: Order, message?: Message) {
+    if (order.undo) await undo(tx, order.undo);
     for (const statement of order.sql ?? []) await execute(tx, statement);
     if (order.ignore) await execute(tx, order.ignore).catch(() => {});
     if (order.emit) await inbox.store.emit(tx, { type: order.emit, payload: { a: "é", b: [2] } });

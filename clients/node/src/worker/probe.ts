@@ -1,6 +1,7 @@
 // Checks that the handlers use the database of consign, which has just stored a random value there.
 import { setTimeout } from "node:timers/promises";
 import { isAccessDenied, isMissingTable } from "../errors.js";
+import { onPrimary } from "../pgpool.js";
 import type { Store } from "../store.js";
 import { cannotUseDatabase, INVALID_USAGE, WorkerError } from "./error.js";
 
@@ -25,7 +26,8 @@ export async function requireProbe<Tx>(store: Store<Tx>, value: string): Promise
 
 async function findsProbe<Tx>(store: Store<Tx>, value: string): Promise<boolean> {
   try {
-    return (await store.driver.transaction((tx) => store.query(tx, SELECT, [`probe ${value}`]))).length > 0;
+    const sql = onPrimary(SELECT, store.driver.dialect);
+    return (await store.driver.transaction((tx) => store.query(tx, sql, [`probe ${value}`]))).length > 0;
   } catch (cause) {
     if (isMissingTable(cause)) return false;
     if (!isAccessDenied(cause)) throw cannotUseDatabase(cause);

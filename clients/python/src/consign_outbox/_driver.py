@@ -10,6 +10,7 @@ from typing import Any, Generic, NoReturn, TypeVar
 from uuid import uuid4
 
 from ._errors import database_code
+from ._pgpool import STAY_ON_PRIMARY
 from ._worker.url import refuse
 
 Transaction = TypeVar("Transaction")
@@ -107,6 +108,8 @@ class Driver(ABC, Generic[Transaction]):
             yield
         except BaseException:
             self.execute(transaction, f"ROLLBACK TO SAVEPOINT {name}", {})
+            if is_postgres(self.dialect(transaction)):
+                self.execute(transaction, STAY_ON_PRIMARY, {})
             raise
         self.execute(transaction, f"RELEASE SAVEPOINT {name}", {})
 
@@ -170,22 +173,6 @@ class Driver(ABC, Generic[Transaction]):
     def _thread_scope(self) -> AbstractContextManager[object]:
         """Surrounds all pushes of one of the worker's threads."""
         return nullcontext()
-
-
-class MergingDriver(Driver[Transaction]):
-    """Can send PostgreSQL's BEGIN and COMMIT in the round trip of another statement."""
-
-    @abstractmethod
-    def _lend(self) -> AbstractContextManager[Transaction]:
-        """Gives a connection on which no transaction has begun, and rolls back if the block raises."""
-
-    @abstractmethod
-    def _begin_with(self, transaction: Transaction, isolation: str | None, sql: str, values: Values) -> int:
-        """Begins a transaction, runs a SELECT, and returns the number of its rows."""
-
-    @abstractmethod
-    def _commit_with(self, transaction: Transaction, sql: str, values: Values) -> Exception | None:
-        """Runs a statement, and commits unless it fails. Returns that failure, and raises any other."""
 
 
 @contextmanager

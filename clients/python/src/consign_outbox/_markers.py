@@ -9,14 +9,15 @@ import secrets
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
-from typing import Generic, Literal, NoReturn, get_args
+from typing import Generic, Literal, get_args
 
-from ._driver import Driver, MergingDriver, Transaction, Values, is_postgres
+from ._driver import Driver, Transaction, Values, is_postgres
 from ._errors import DENIED, database_code, find_hidden_deadlock
 from ._event import qualify
 from ._identity import KEY_CHARACTERS_MAX, is_same_operation
 from ._lock_wait import LOCK_TIMEOUTS, MarkerLockedError, limit_postgres_wait, limiting_mysql_wait
 from ._log import Warnings, log
+from ._pgpool import on_primary
 from ._result import Conflict, PartlyApplied
 
 # A marker has such a fingerprint until its handler has returned.
@@ -30,7 +31,6 @@ _IS_PACKAGES_COPY = f"{_IS_COPY} AND comparison_version IS NULL"
 _COLUMNS = "consumer_name, business_key, event_id, fingerprint"
 _MARKER_ROW = "%(name)s, %(key)s, %(event_id)s, %(fingerprint)s"
 _COPY_ROW = "%(other_name)s, %(other_key)s, %(event_id)s, %(fingerprint)s, 0"
-_DIVISION_BY_ZERO = "22012"
 
 Isolation = Literal["read committed", "repeatable read", "serializable"]
 
@@ -72,7 +72,8 @@ class BrokenTransactionError(Exception):
 
     def __init__(self) -> None:
         super().__init__(
-            "the transaction ended inside the handler: do not roll back or hide a database error"
+            "the transaction ended inside the handler: do not roll back or hide a database error. "
+            "If consumed_operation has row security, it needs a policy for UPDATE"
         )
 
 
@@ -92,8 +93,6 @@ class _Attempt(Generic[Transaction]):
     marker: Marker
     # The fingerprint with which the marker is inserted.
     first: str | None
-    # If there is one, the marker's INSERT begins the transaction, and its UPDATE commits.
-    merging: MergingDriver[Transaction] | None = None
 
 
 class Markers(Generic[Transaction]):
@@ -166,15 +165,13 @@ class Markers(Generic[Transaction]):
             with self.begin(within) as transaction:
                 other = self._read_other(transaction, marker, locks=False)
 
-        may_merge = within is None and self._may_update
-        merging = self._driver if may_merge and isinstance(self._driver, MergingDriver) else None
         insert_error = None
         try:
-            with merging._lend() if merging else self.begin(within) as transaction:
+            with self.begin(within) as transaction:
                 on_postgres = is_postgres(self._driver.dialect(transaction))
                 is_provisional = self._check_privilege(transaction)
                 first = PROVISIONAL + secrets.token_hex(28) if is_provisional else marker.fingerprint
-                attempt = _Attempt(transaction, on_postgres, marker, first, merging)
+                attempt = _Attempt(transaction, on_postgres, marker, first)
                 try:
                     has_copy = self._insert(attempt, needs_copy=not marker.is_from_queue)
                 except Exception as error:
@@ -211,7 +208,7 @@ class Markers(Generic[Transaction]):
         """Returns whether `apply` would find the key under either name. This takes no lock."""
         select = f"SELECT 1 FROM {self._table} WHERE"
         sql = f"{select} {_IS_MARKER} UNION ALL {select} {_IS_PACKAGES_COPY}"
-        return bool(self._driver.query(transaction, sql, marker.primary_keys))
+        return bool(self._select(transaction, sql, marker, locks=False))
 
     def probe(self, marker: Marker) -> Literal["absent", "partial", "final", "database failing"]:
         """Returns the marker's state after a failed attempt, and tests whether the database takes writes."""
@@ -272,10 +269,7 @@ class Markers(Generic[Transaction]):
 
         if attempt.on_postgres:
             sql = _build_postgres_insert(self._table, marker.is_pushed, needs_copy)
-            if attempt.merging:
-                count = attempt.merging._begin_with(transaction, self._isolation, sql, values)
-            else:
-                count = len(self._driver.query(transaction, sql, values))
+            count = len(self._driver.query(transaction, sql, values))
         else:
             with limiting_mysql_wait(self._driver, transaction) if marker.is_pushed else nullcontext():
                 sql = f"INSERT INTO {self._table} ({_COLUMNS}) VALUES ({_MARKER_ROW})"
@@ -293,26 +287,23 @@ class Markers(Generic[Transaction]):
 
     def _read_other(self, transaction: Transaction, marker: Marker, locks: bool) -> list[str | None]:
         sql = f"SELECT fingerprint FROM {self._table} WHERE {_IS_PACKAGES_COPY}"
-        if locks and not is_postgres(self._driver.dialect(transaction)):
-            sql += " LOCK IN SHARE MODE"
-        return [row[0] for row in self._driver.query(transaction, sql, marker.primary_keys)]
+        return self._select(transaction, sql, marker, locks)
 
     def _read(self, transaction: Transaction, marker: Marker, is_joined: bool) -> list[str | None]:
+        """The snapshot of a joined transaction may be older than the marker."""
         sql = f"SELECT fingerprint FROM {self._table} WHERE {_IS_MARKER}"
-        if is_joined and not is_postgres(self._driver.dialect(transaction)):
-            sql += " LOCK IN SHARE MODE"  # the transaction's snapshot may be older than the marker
+        return self._select(transaction, sql, marker, locks=is_joined)
+
+    def _select(self, transaction: Transaction, sql: str, marker: Marker, locks: bool) -> list[str | None]:
+        """Only MySQL takes the lock."""
+        dialect = self._driver.dialect(transaction)
+        sql = on_primary(sql, dialect) + (" LOCK IN SHARE MODE" if locks and not is_postgres(dialect) else "")
         return [row[0] for row in self._driver.query(transaction, sql, marker.primary_keys)]
 
     def _complete(self, attempt: _Attempt[Transaction], has_copy: bool) -> None:
         """After an error that the handler caught, COMMIT can report success for a rolled-back transaction."""
         transaction, marker = attempt.transaction, attempt.marker
         values = {**marker.primary_keys, "first": attempt.first, "final": marker.fingerprint}
-
-        if attempt.merging:
-            sql = _build_postgres_update(self._table, has_copy)
-            if failure := attempt.merging._commit_with(transaction, sql, values):
-                _raise_broken(failure)
-            return
 
         try:
             if not is_partial(attempt.first):
@@ -324,14 +315,9 @@ class Markers(Generic[Transaction]):
                 sql = _build_mysql_update(self._table, has_copy)
                 is_intact = self._driver.execute(transaction, sql, values) == 1 + has_copy
         except Exception as error:
-            _raise_broken(error)
+            raise BrokenTransactionError from error
         if not is_intact:
             raise BrokenTransactionError
-
-
-def _raise_broken(cause: Exception) -> NoReturn:
-    """The division only stops the COMMIT, so its error would mislead the reader."""
-    raise BrokenTransactionError from (None if database_code(cause) == _DIVISION_BY_ZERO else cause)
 
 
 def _build_postgres_insert(table: str, limits_wait: bool, needs_copy: bool) -> str:
@@ -347,14 +333,14 @@ def _build_postgres_insert(table: str, limits_wait: bool, needs_copy: bool) -> s
 
 
 def _build_postgres_update(table: str, has_copy: bool) -> str:
-    """The statement gives the marker and its copy their final fingerprint.
+    """The statement gives the marker and its copy their final fingerprint, and returns a row for the marker.
 
-    Without the marker, it divides by zero, which stops a COMMIT that has been sent with it. For one UPDATE of
-    both keys, the planner would scan a young table, and a prepared statement would keep that plan.
+    For one UPDATE of both keys, the planner would scan a young table, and a prepared statement would keep
+    that plan.
     """
     update = f"UPDATE {table} SET fingerprint = %(final)s WHERE fingerprint = %(first)s"
     other = f", other AS ({update} AND {_IS_COPY})" if has_copy else ""
-    return f"WITH marker AS ({update} AND {_IS_MARKER} RETURNING 1){other} SELECT 1 / count(*) FROM marker"
+    return f"WITH marker AS ({update} AND {_IS_MARKER} RETURNING 1){other} SELECT 1 FROM marker"
 
 
 def _build_mysql_update(table: str, has_copy: bool) -> str:

@@ -5,16 +5,17 @@ import re
 import sys
 import weakref
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from typing import Any, NoReturn, cast
 
 from sqlalchemy import Connection, CursorResult, Engine, QueuePool, event, table, update
-from sqlalchemy.exc import UnboundExecutionError
+from sqlalchemy.exc import SQLAlchemyError, UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin, scoped_session
 
 from ._driver import Driver, Guard, Rows, Values, is_postgres
 from ._errors import database_code, unsupported
 from ._log import log
+from ._pgpool import STAY_ON_PRIMARY
 from ._scoped import refusing_other_sessions
 from ._watching import watching
 from ._worker.url import Parameters, is_libpq, libpq_url, mysql_url, postgres_url, refuse
@@ -110,9 +111,16 @@ class SessionDriver(Driver[Session]):
 
     @contextmanager
     def savepoint(self, transaction: Session) -> Iterator[None]:
-        _require_transaction(_connection(transaction))
-        with transaction.begin_nested():
-            yield
+        connection = _connection(transaction)
+        _require_transaction(connection)
+        try:
+            with transaction.begin_nested():
+                yield
+        except Exception:
+            if is_postgres(connection.dialect.name):
+                with suppress(SQLAlchemyError):  # the connection may be closed already
+                    connection.exec_driver_sql(STAY_ON_PRIMARY)
+            raise
 
     def prevent_commit(self, transaction: Session) -> None:
         _connection(transaction).invalidate()

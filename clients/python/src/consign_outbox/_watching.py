@@ -13,6 +13,7 @@ from sqlalchemy import Connection, event
 from sqlalchemy.orm import Session, SessionTransaction
 
 from ._driver import Guard
+from ._pgpool import STAY_ON_PRIMARY, leaves_primary
 
 
 @dataclass(eq=False)
@@ -79,7 +80,9 @@ def _before_statement(connection: Connection, _: object, sql: str, *__: object) 
             watch.guard.check_other(str(connection.engine.url.database), sql)
 
 
-def _after_statement(connection: Connection, *_: object) -> None:
+def _after_statement(connection: Connection, _: object, sql: str, *__: object) -> None:
+    if _watches[connection] and leaves_primary(sql, connection.dialect.name):
+        connection.exec_driver_sql(STAY_ON_PRIMARY)
     for watch in _watches[connection]:
         if connection is watch.connection:
             watch.guard._begin_idle()

@@ -1,23 +1,21 @@
 """Events and handlers on psycopg 3's synchronous connections."""
 
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager, suppress
-from typing import Any, NoReturn, Unpack, cast
+from contextlib import AbstractContextManager, contextmanager
+from typing import Any, Unpack, cast
 
-from psycopg import Connection, Cursor, Error, ProgrammingError, Rollback, generators
-from psycopg.adapt import Transformer
-from psycopg.errors import error_from_result
-from psycopg.pq import ExecStatus, TransactionStatus
-from psycopg.pq.abc import PGresult
+from psycopg import Connection, Cursor, Rollback
+from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 from psycopg.sql import Composable
 
 from . import driver
 from ._cancel import cancel_event
-from ._driver import Guard, MergingDriver, Rows, Values
+from ._driver import Driver, Guard, Rows, Values
 from ._errors import unsupported
 from ._event import Event, EventOptions, insert_event, insert_events
 from ._inbox import InboxOptions
+from ._pgpool import STAY_ON_PRIMARY, leaves_primary
 from ._worker.url import libpq_url
 
 __all__ = ["Inbox", "cancel", "emit", "emit_many"]
@@ -63,7 +61,7 @@ class Inbox(driver.Inbox[Connection[Any]]):
         super().__init__(name, _PsycopgDriver(connect), **options)
 
 
-class _PsycopgDriver(MergingDriver[Connection[Any]]):
+class _PsycopgDriver(Driver[Connection[Any]]):
     def __init__(self, connect: Connect) -> None:
         self._connect = connect
 
@@ -77,34 +75,6 @@ class _PsycopgDriver(MergingDriver[Connection[Any]]):
             _require_no_transaction(connection)
             with connection.transaction():
                 yield connection
-
-    @contextmanager
-    def _lend(self) -> Iterator[Connection[Any]]:
-        with self._connect() as connection:
-            _require_no_transaction(connection)
-            try:
-                with _forbidding_commit(connection):
-                    yield connection
-            except BaseException:
-                with suppress(Error):  # the connection may be closed already
-                    connection.rollback()
-                raise
-
-    def _begin_with(
-        self, transaction: Connection[Any], isolation: str | None, sql: str, values: Values
-    ) -> int:
-        last = _send(transaction, f"{_build_begin(transaction, isolation)}; {sql}", values)[-1]
-        if error := _find_error(transaction, last):
-            raise error
-        return last.ntuples
-
-    def _commit_with(self, transaction: Connection[Any], sql: str, values: Values) -> Exception | None:
-        results = _send(transaction, f"{sql}; COMMIT", values)
-        if failure := _find_error(transaction, results[0]):
-            return failure
-        if error := _find_error(transaction, results[-1]):
-            raise error
-        return None
 
     def execute(self, transaction: Connection[Any], sql: str, values: Values) -> int:
         with Cursor(transaction) as cursor:
@@ -126,8 +96,10 @@ class _PsycopgDriver(MergingDriver[Connection[Any]]):
 
         class GuardedCursor(factory):  # type: ignore[valid-type, misc]
             def execute(self, query: object, *arguments: object, **options: object) -> object:
-                guarded._check(query)
+                sql = guarded._check(query)
                 cursor = super().execute(query, *arguments, **options)
+                if leaves_primary(sql, "postgresql"):
+                    transaction.execute(STAY_ON_PRIMARY)
                 guard._begin_idle()
                 return cursor
 
@@ -177,14 +149,17 @@ class _GuardedConnection:
     def rollback(self) -> None:
         self._guard.refuse("Connection.rollback()")
 
-    def _check(self, query: object) -> None:
+    def _check(self, query: object) -> str:
+        """Returns the text of the query."""
         if self._connection is None:
             raise RuntimeError(
                 "the handler's transaction has ended: finish all work before the handler returns"
             )
         if isinstance(query, Composable):
             query = query.as_string(self._connection)
-        self._guard.check(query.decode(errors="replace") if isinstance(query, bytes) else str(query))
+        sql = query.decode(errors="replace") if isinstance(query, bytes) else str(query)
+        self._guard.check(sql)
+        return sql
 
     def _end(self) -> None:
         vars(self)["_connection"] = None
@@ -192,50 +167,6 @@ class _GuardedConnection:
 
 # Runs statements in the caller's transaction, and never opens one.
 _STATEMENTS = _PsycopgDriver(Connection.connect)
-
-
-def _build_begin(connection: Connection[Any], isolation: str | None) -> str:
-    """The transaction gets the connection's settings, as one of `Connection.transaction` does."""
-    words = ["BEGIN"]
-    if level := isolation or (connection.isolation_level and connection.isolation_level.name):
-        words.append(f"ISOLATION LEVEL {level.replace('_', ' ')}")
-    if connection.read_only is not None:
-        words.append("READ ONLY" if connection.read_only else "READ WRITE")
-    if connection.deferrable is not None:
-        words.append("DEFERRABLE" if connection.deferrable else "NOT DEFERRABLE")
-    return " ".join(words)
-
-
-def _send(connection: Connection[Any], statements: str, values: Values) -> list[PGresult]:
-    """Runs statements in one round trip, until one fails. Such a text takes no parameters, so psycopg quotes.
-
-    A cursor would first send a BEGIN of its own, and pipeline mode takes more CPU time than two round trips.
-    """
-    quote = Transformer(connection).as_literal
-    literals = {name.encode(): quote(value) for name, value in values.items()}
-    with connection.lock:
-        connection.pgconn.send_query(statements.encode() % literals)
-        return list(connection.wait(generators.execute(connection.pgconn)))
-
-
-def _find_error(connection: Connection[Any], result: PGresult) -> Error | None:
-    if result.status in (ExecStatus.COMMAND_OK, ExecStatus.TUPLES_OK):
-        return None
-    return error_from_result(result, connection.info.encoding)
-
-
-@contextmanager
-def _forbidding_commit(connection: Connection[Any]) -> Iterator[None]:
-    """Does what `Connection.transaction` does, because a handler's cursor has the bare connection."""
-
-    def refuse() -> NoReturn:
-        raise ProgrammingError("commit() and rollback() are forbidden in the inbox's transaction")
-
-    vars(connection).update(commit=refuse, rollback=refuse)
-    try:
-        yield
-    finally:
-        del vars(connection)["commit"], vars(connection)["rollback"]
 
 
 def _check_type(connection: object) -> None:
@@ -252,5 +183,5 @@ def _require_transaction(connection: Connection[Any]) -> None:
 
 def _require_no_transaction(connection: Connection[Any]) -> None:
     _check_type(connection)
-    if connection.pgconn.transaction_status != TransactionStatus.IDLE:
+    if connection.info.transaction_status != TransactionStatus.IDLE:
         raise RuntimeError("the inbox cannot commit: `connect` gave a connection that is in a transaction")

@@ -5,7 +5,7 @@ import { Fixture } from "./fixture.js";
 import { testInputs } from "./inputs.js";
 import { testJoins } from "./joins.js";
 import { testLibrary } from "./libraries.js";
-import { testPgBrackets } from "./pg-brackets.js";
+import { testPgPrepared } from "./pg-prepared.js";
 import { testPrisma, testPrismasTimeout } from "./prisma.js";
 import { testTasks } from "./tasks.js";
 import { testTransactions } from "./transactions.js";
@@ -17,7 +17,7 @@ export async function runTests<Tx>(library: Library<Tx>): Promise<void> {
     testJoins(fixture);
     testInputs(fixture);
     testTasks(fixture);
-    if (process.argv[2] === "pg") testPgBrackets(fixture);
+    if (process.argv[2] === "pg") testPgPrepared(fixture);
     if (process.argv[2] === "prisma") testPrisma(fixture);
     if (["pg", "prisma"].includes(process.argv[2])) testPrismasTimeout(fixture);
     testLibrary(process.argv[2] ?? "", fixture);

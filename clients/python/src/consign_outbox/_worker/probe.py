@@ -6,6 +6,7 @@ from collections.abc import Callable
 from .._driver import Driver, Transaction
 from .._errors import DENIED, NO_SUCH_TABLE, database_code
 from .._event import qualify
+from .._pgpool import on_primary
 from .options import INVALID_USAGE, WorkerError
 
 # Behind a balancer, the pool may read from a node that lags.
@@ -20,6 +21,7 @@ def finds_probe(driver: Driver[Transaction], schema: str | None, value: str) -> 
         with driver.transaction() as transaction:
             table = qualify(schema or driver._default_schema(), "consign_process")
             sql = f"SELECT holder FROM {table} WHERE subject = %(subject)s"
+            sql = on_primary(sql, driver.dialect(transaction))
             return bool(driver.query(transaction, sql, {"subject": f"probe {value}"}))
     except Exception as error:
         code = database_code(error)

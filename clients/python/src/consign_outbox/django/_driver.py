@@ -12,6 +12,7 @@ from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.transaction import TransactionManagementError, atomic
 
 from .._driver import Driver, Guard, Rows, Values, is_postgres
+from .._pgpool import STAY_ON_PRIMARY, leaves_primary
 from .._worker.url import libpq_url, mysql_url
 from ._tables import find_schema, is_app_installed
 
@@ -90,6 +91,8 @@ class DjangoDriver(Driver[BaseDatabaseWrapper]):
 
             guard.check(statement)
             result = execute(sql, values, many, context)
+            if leaves_primary(statement, context["connection"].vendor):
+                self.execute(transaction, STAY_ON_PRIMARY, {})
             guard._begin_idle()
             return result
 

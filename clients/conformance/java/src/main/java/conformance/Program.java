@@ -14,6 +14,7 @@ import consign.outbox.PushServlet;
 import consign.outbox.RawJson;
 import consign.outbox.RejectException;
 import consign.outbox.RetryLaterException;
+import consign.outbox.SpringStore;
 import consign.outbox.Store;
 import consign.outbox.Testing;
 import io.opentelemetry.api.trace.Span;
@@ -47,7 +48,7 @@ public final class Program {
         "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331", TraceFlags.getSampled(), TraceState.getDefault()));
     private static final ThreadLocal<String> TENANT = ThreadLocal.withInitial(() -> "");
 
-    record Order(List<String> sql, String ignore, String emit, String record, String then) {}
+    record Order(String undo, List<String> sql, String ignore, String emit, String record, String then) {}
 
     private final Pool dataSource;
     private final Library library;
@@ -253,6 +254,14 @@ public final class Program {
 
     private void handle(Connection connection, Order order, Message message) throws SQLException, IOException {
         lastConnection = connection;
+        if (order.undo() != null) {
+            var savepoint = connection.setSavepoint();
+            library.execute(connection, order.undo());
+            connection.rollback(savepoint);
+            if (library.store() instanceof SpringStore) {
+                connection.releaseSavepoint(savepoint); // as Spring does for a nested transaction
+            }
+        }
         for (String statement : Objects.requireNonNullElse(order.sql(), List.<String>of())) {
             library.execute(connection, statement);
         }

@@ -25,6 +25,7 @@ final class GuardedConnection implements AutoCloseable {
         "executeUpdate", "executeLargeUpdate", "addBatch");
 
     final Connection connection;
+    private final Connection original;
     // Makes the end of the attempt wait for a statement that another thread has started.
     private final ReentrantLock lock = new ReentrantLock();
     private volatile boolean hasEnded;
@@ -32,6 +33,7 @@ final class GuardedConnection implements AutoCloseable {
     private volatile boolean hasRefused;
 
     GuardedConnection(Connection target) {
+        original = target;
         connection = guard(Connection.class, target);
     }
 
@@ -77,6 +79,9 @@ final class GuardedConnection implements AutoCloseable {
             }
             wasUsed = true;
             Object result = forward(target, method, arguments);
+            if (rollsBackToSavepoint(method.getName(), arguments)) {
+                Pgpool.stayOnPrimary(original);
+            }
             return Statement.class.isAssignableFrom(method.getReturnType())
                 ? guard(method.getReturnType(), result) : result;
         } finally {
@@ -91,6 +96,11 @@ final class GuardedConnection implements AutoCloseable {
         return method.equals("setAutoCommit") && arguments[0].equals(true)
             || TAKES_SQL.contains(method) && arguments[0] instanceof String sql
                 && TRANSACTION_CONTROL.matcher(sql).lookingAt();
+    }
+
+    private static boolean rollsBackToSavepoint(String method, Object[] arguments) {
+        return arguments != null && (method.equals("rollback")
+            || method.startsWith("execute") && arguments[0] instanceof String sql && Pgpool.rollsBackToSavepoint(sql));
     }
 
     private static Object forward(Object target, Method method, Object[] arguments) throws Throwable {

@@ -20,7 +20,8 @@ import java.util.Set;
  */
 final class Markers {
     static final String BROKEN_TRANSACTION =
-        "the transaction ended inside the handler: do not roll back or hide a database error";
+        "the transaction ended inside the handler: do not roll back or hide a database error. "
+        + "If consumed_operation has row security, it needs a policy for UPDATE";
     static final String PUSHED_SUFFIX = ":pushed";
     private static final String PROVISIONAL = "partial:";
     private static final int RANDOM_BYTES = 28;
@@ -105,7 +106,8 @@ final class Markers {
     /** Applies a push from a consumer of a queue. That consumer would take a copy for its own marker. */
     Claim applyFromQueue(Marker marker, Inbox.JdbcTask<Exception> task) throws Exception {
         // On MySQL, this read would fix the snapshot of the handler's transaction, or lock a gap.
-        var other = store.inTransaction(each -> store.query(each, SELECT_OTHER, marker.otherName(), marker.otherKey()));
+        var other = store.inTransaction(each ->
+            store.query(each, Pgpool.onPrimary(SELECT_OTHER, each), marker.otherName(), marker.otherKey()));
         return store.inTransaction(each -> apply(each, marker, Scope.OWN, other, () -> task.run(each)));
     }
 
@@ -195,7 +197,8 @@ final class Markers {
     }
 
     Found find(Marker marker) throws Exception {
-        var rows = store.inTransaction(connection -> store.query(connection, SELECT, marker.consumer(), marker.key()));
+        var rows = store.inTransaction(connection ->
+            store.query(connection, Pgpool.onPrimary(SELECT, connection), marker.consumer(), marker.key()));
         return rows.isEmpty() ? Found.NONE : isProvisional(rows.get(0)) ? Found.PROVISIONAL : Found.FINAL;
     }
 

@@ -15,6 +15,7 @@ record Savepoints(Connection connection) implements Store.Transactions {
         } catch (Exception | Error error) {
             try {
                 connection.rollback(savepoint);
+                Pgpool.stayOnPrimary(connection);
             } catch (SQLException gone) {
                 // The transaction ended inside the work, as at a deadlock on MySQL.
                 error.addSuppressed(gone);

@@ -1,4 +1,4 @@
-// On pg, the marker's statements share a query with BEGIN and COMMIT, and a busy connection prepares them.
+// On pg, a connection prepares the marker's statements.
 import assert from "node:assert/strict";
 import { Inbox } from "consign-outbox";
 import { pgStore } from "consign-outbox/pg";
@@ -6,7 +6,7 @@ import type { ClientBase, PoolConfig } from "pg";
 import { url } from "../library.js";
 import { fail, type Fixture, newId, prefix, schema, test } from "./fixture.js";
 
-/** Enough transactions for some without prepared statements, and some with them. */
+/** PostgreSQL keeps a plan after five uses. */
 const BUSY = 10;
 const PREPARED = "SELECT name FROM pg_prepared_statements WHERE name LIKE 'consign%' ORDER BY name";
 
@@ -27,8 +27,8 @@ async function connect(config: PoolConfig = {}) {
   };
 }
 
-export function testPgBrackets<Tx>(fixture: Fixture<Tx>): void {
-  test("a key with quotes and placeholders is stored as it is, prepared or not", async () => {
+export function testPgPrepared<Tx>(fixture: Fixture<Tx>): void {
+  test("a key with quotes and placeholders is stored as it is", async () => {
     for (const options of ["", "-c standard_conforming_strings=off"]) {
       const { pool, once, prepared } = await connect({ options });
 
@@ -84,7 +84,7 @@ export function testPgBrackets<Tx>(fixture: Fixture<Tx>): void {
     await apply(BUSY);
     const before = await prepared();
 
-    await apply(500);
+    await apply(100);
 
     const after = await prepared();
     assert.deepEqual([before.length, after.length, new Set([...before, ...after]).size], [2, 2, 4]);
