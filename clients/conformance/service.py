@@ -21,6 +21,8 @@ from signatures import sign_push
 # The event type needs percent-encoding in HTTP.
 TYPE = "Order paid+é"
 ENCODED_TYPE = "Order%20paid%2B%C3%A9"
+# The served endpoints also have this type, whose key is the event's id.
+TYPE_BY_ID = "Noted"
 KEY = "order:{id}:paid"
 # The numbers of an order's effects and markers.
 NOTHING, ONCE = (0, 0), (1, 1)
@@ -52,6 +54,7 @@ class Service:
         self.process = self.processes.start(command, self.variant.program.folder, variables, piped=True)
         self.ports: dict[str, int] = self._read()
         self.register(TYPE)
+        self.register(TYPE_BY_ID, key="{event_id}", fingerprint=None)
 
     def create(self, **options: object) -> None:
         """Replaces the inbox with one that has these options, and the handler for TYPE."""

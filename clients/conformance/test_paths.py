@@ -3,13 +3,16 @@
 import json
 from concurrent.futures import ThreadPoolExecutor
 from itertools import permutations
+from pathlib import Path
 
 import pytest
 
-from service import NOTHING, ONCE, TYPE, Order, Service, encode
+from cases import on_postgres
+from service import NOTHING, ONCE, TYPE, TYPE_BY_ID, Order, Service, encode
 
 pytestmark = pytest.mark.servers
 
+VECTORS = json.loads(Path(__file__).with_name("vectors.json").read_text())
 FROM_QUEUE = '{"consign-source":"queue"}'
 # The suffix of the name under which each path has its markers.
 PATHS = {"direct": ":pushed", "queue": ":pushed", "handle": ""}
@@ -101,6 +104,60 @@ def test_event_id_is_one_key_on_both_paths_although_the_push_has_another_id(serv
         second(order)
 
         assert service.stored(order)[0] == 1, first.__name__
+
+
+@on_postgres
+def test_equal_event_id_proves_no_event_of_another_type(service: Service) -> None:
+    for event_type in (TYPE_BY_ID, "Refunded"):
+        service.register(event_type, key="{event_id}", fingerprint=None)
+
+    def push(order: Order) -> str:
+        forwarded = json.dumps({"consign-event-id": order.key})
+        headers = service.sign(encode(order), forwarded=forwarded, event_type=TYPE_BY_ID)
+        _, reason, answer = service.request(service.variant.adapters[0], order, headers)
+        return "conflict" if "with other content" in reason else answer["Consign-Result"]
+
+    def handle(order: Order, event_type: str) -> str:
+        return str(service.result(order, order.key, event_type)["outcome"])
+
+    pushed, handled = Order(), Order()
+    expected = ["applied", "conflict", "duplicate"]
+
+    assert [push(pushed), handle(pushed, "Refunded"), handle(pushed, TYPE_BY_ID)] == expected
+    assert [handle(handled, "Refunded"), push(handled), handle(handled, "Refunded")] == expected
+    assert [service.stored(order)[0] for order in (pushed, handled)] == [1, 1]
+
+
+@on_postgres
+def test_type_is_compared_with_each_marker_that_records_one(service: Service) -> None:
+    vector, order = VECTORS["typed_marker"], Order()
+    for event_type in (vector["type"], "Refunded"):
+        service.register(event_type, key="{event_id}", fingerprint=None)
+
+    def outcomes(key: str) -> list[str]:
+        types = (vector["type"], "Refunded")
+        return [service.result(vector["payload"].encode(), key, each)["outcome"] for each in types]
+
+    assert outcomes(order.key) == ["applied", "conflict"]
+    assert rows(service, order) == {"": vector["stored"], ":pushed": vector["stored"]}
+    # Version 0.2.0 compares only these digits, so it still tells a duplicate from another payload.
+    assert vector["stored"][:48] == vector["without_type"][:48]
+
+    for name, version, expected in (("without_type", "NULL", "duplicate"), ("of_consumer", "1", "conflict")):
+        order = Order()
+        service.database.execute(insert(service, order, "", vector[name], version))
+
+        assert outcomes(order.key) == ["duplicate", expected], name
+
+
+@on_postgres
+def test_business_key_that_two_types_share_is_a_duplicate(service: Service) -> None:
+    order = Order()
+    for event_type in ("Sold", "SoldAgain"):
+        service.register(event_type, key="sale:{id}", fingerprint=None, shared_key=True)
+
+    assert service.handle(order, event_type="Sold") == "ack applied"
+    assert service.handle(order, event_type="SoldAgain") == "ack duplicate"
 
 
 def test_marker_of_an_earlier_package_counts_on_the_other_path(service: Service) -> None:

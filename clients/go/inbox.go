@@ -274,7 +274,7 @@ func (in *Inbox[Tx]) prepare(ctx context.Context, op *operation[Tx], message Mes
 	if op.identity, err = handler.key.identify(message); err != nil {
 		return err
 	}
-	op.fingerprint = withOutbox(op.fingerprint, op.outbox)
+	op.fingerprint = op.toStore(op.outbox)
 	if op.lacksNames && !handler.has(OptionalFingerprint) && in.warnings.isFirst("fingerprint", message.Type) {
 		in.warn(ctx, "the payload has none of the fingerprint's names, so a conflict is taken for a duplicate: "+
 			"correct the names, or pass consign.OptionalFingerprint",

@@ -71,6 +71,8 @@ type identity struct {
 	key string
 	// fingerprint is empty if nothing is compared.
 	fingerprint string
+	// typed is a hash of the payload and the type, if the key has the event's id, which two producers can share.
+	typed string
 	// lacksNames means that the fingerprint lists payload fields, and that the payload has none of them.
 	lacksNames bool
 }
@@ -93,7 +95,8 @@ func (k Key) identify(message Message) (id identity, err error) {
 		value, _ := lookUp(name)
 		return value
 	}
-	if id.key, err = renderKey(cmp.Or(k.Template, "{event_id}"), value); err != nil {
+	template := cmp.Or(k.Template, "{event_id}")
+	if id.key, err = renderKey(template, value); err != nil {
 		return id, err
 	}
 	if k.Fingerprint != nil {
@@ -112,6 +115,10 @@ func (k Key) identify(message Message) (id identity, err error) {
 		content, err = appendCanonical(nil, fields, -1)
 	}
 	id.fingerprint = digest(content)
+	if k.Fingerprint == nil && strings.Contains(template, "{event_id}") {
+		// These are the first digits of the default fingerprint of consign's own consumers.
+		id.typed = digest([]byte("fingerprint=" + id.fingerprint + message.Type))[len(otherKind):][:typedDigits]
+	}
 	return id, err
 }
 
@@ -159,22 +166,34 @@ func escapedUnit(text []byte) rune {
 const (
 	contentDigits = 48
 	outboxDigits  = 15
+	typedDigits   = 15
+	// Starts the default fingerprint of consign's own consumers, which also covers the type.
+	otherKind = "content:"
 )
 
-// withOutbox ends the fingerprint with a hash of the outbox's name, because two tenants can have the same key.
-func withOutbox(fingerprint, outbox string) string {
-	if outbox == "" {
-		return fingerprint
+var storedTyped = regexp.MustCompile(fmt.Sprintf(`(?:^%s|#)(.{%d})`, otherKind, typedDigits))
+
+// toStore ends the fingerprint with a hash of the outbox's name, because two tenants can have the same key. The
+// column has room for the hash of either the outbox or the type.
+func (id identity) toStore(outbox string) string {
+	switch {
+	case outbox != "":
+		return contentPart(id.fingerprint) + "@" + digest([]byte(outbox))[:outboxDigits]
+	case id.typed != "":
+		return contentPart(id.fingerprint) + "#" + id.typed
 	}
-	return contentPart(fingerprint) + "@" + digest([]byte(outbox))[:outboxDigits]
+	return id.fingerprint
 }
 
-// isSameOperation compares the content if both have a fingerprint of it, and the outboxes if both are known.
-func isSameOperation(fingerprint, stored string) bool {
-	content, outbox, _ := strings.Cut(fingerprint, "@")
+// isSameOperation compares each of the type, the content and the outbox that both sides know.
+func (id identity) isSameOperation(stored string) bool {
+	if found := storedTyped.FindStringSubmatch(stored); id.typed != "" && found != nil && found[1] != id.typed {
+		return false
+	}
+
+	content, outbox, _ := strings.Cut(id.fingerprint, "@")
 	storedContent, storedOutbox, _ := strings.Cut(stored, "@")
-	// The default fingerprint of consign's own consumers has a prefix, and also covers the type.
-	isComparable := content != "" && storedContent != "" && !strings.HasPrefix(storedContent, "content:")
+	isComparable := content != "" && storedContent != "" && !strings.HasPrefix(storedContent, otherKind)
 	hasSameContent := !isComparable || contentPart(content) == contentPart(storedContent)
 	return hasSameContent && (outbox == "" || storedOutbox == "" || outbox == storedOutbox)
 }

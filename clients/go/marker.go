@@ -126,7 +126,7 @@ func (op *operation[Tx]) compare(stored string) (Outcome, error) {
 	switch {
 	case strings.HasPrefix(stored, provisionalPrefix):
 		return Rejected, &RejectError{ErrPartlyApplied.Error(), ErrPartlyApplied}
-	case isSameOperation(op.fingerprint, stored):
+	case op.isSameOperation(stored):
 		return Duplicate, nil
 	}
 	return Conflict, &RejectError{ErrConflict.Error(), ErrConflict}

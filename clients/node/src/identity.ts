@@ -25,6 +25,10 @@ export interface KeyOptions {
 
 const CONTENT_DIGITS = 48;
 const OUTBOX_DIGITS = 15;
+const TYPED_DIGITS = 15;
+/** Starts the default fingerprint of consign's own consumers, which also covers the type. */
+const OTHER_KIND = "content:";
+const STORED_TYPED = new RegExp(`(?:^${OTHER_KIND}|#)(.{${TYPED_DIGITS}})`);
 
 /** JSON with exact numbers: each string and key starts with `s`, and each number is a string with `n`. */
 type Tagged = string | boolean | null | Tagged[] | { [key: string]: Tagged };
@@ -63,13 +67,14 @@ export class Identity {
 
   /**
    * `json` must be valid. Throws a `RejectError` if the message has no valid key. `comparesNothing` says that
-   * the fingerprint has names, and that the payload has none of them.
+   * the fingerprint has names, and that the payload has none of them. `typed` is a hash of the payload and the type,
+   * if the key has the event's id, which two producers can share.
    */
   of(
     id: string | null,
     type: string,
     json: string,
-  ): { key: string; fingerprint: string | null; comparesNothing: boolean } {
+  ): { key: string; fingerprint: string | null; comparesNothing: boolean; typed?: string } {
     const payload = parseExactly(json);
     let content = canonical(payload, 0);
     const value = (name: string): Tagged | undefined => {
@@ -83,7 +88,10 @@ export class Identity {
     if (names)
       content = canonical(Object.fromEntries(names.map((name) => [`s${name}`, value(name) ?? null])), -1);
     const comparesNothing = names?.every((name) => value(name) === undefined) ?? false;
-    return { key, fingerprint: sha256(content), comparesNothing };
+    const fingerprint = sha256(content);
+    const hasEventId = this.#parts.some((part, index) => index % 2 === 1 && part === "event_id");
+    const typed = !names && hasEventId ? hashWithType(fingerprint, type) : undefined;
+    return { key, fingerprint, comparesNothing, typed };
   }
 
   #render(value: (name: string) => Tagged | undefined): string {
@@ -131,12 +139,25 @@ export function withOutbox(fingerprint: string | null, outbox: string | undefine
   return `${(fingerprint ?? "").slice(0, CONTENT_DIGITS)}@${sha256(outbox).slice(0, OUTBOX_DIGITS)}`;
 }
 
-/** Compares the content if both have a fingerprint of it, and the outboxes if both are known. */
-export function isSameOperation(fingerprint: string | null, stored: string | null): boolean {
+/** Returns the first digits of the default fingerprint of consign's own consumers. */
+function hashWithType(fingerprint: string, type: string): string {
+  return sha256(`fingerprint=${fingerprint}${type}`).slice(OTHER_KIND.length, OTHER_KIND.length + TYPED_DIGITS);
+}
+
+/** Returns what a marker stores. The column has room for the hash of either the outbox or the type. */
+export function withType(fingerprint: string | null, typed: string | undefined): string | null {
+  if (!fingerprint || !typed || fingerprint.includes("@")) return fingerprint;
+  return `${fingerprint.slice(0, CONTENT_DIGITS)}#${typed}`;
+}
+
+/** Compares each of the type, the content and the outbox that both sides know. */
+export function isSameOperation(fingerprint: string | null, typed: string | undefined, stored: string | null): boolean {
+  const storedTyped = STORED_TYPED.exec(stored ?? "")?.[1];
+  if (typed && storedTyped && typed !== storedTyped) return false;
+
   const [content = "", outbox] = (fingerprint ?? "").split("@");
   const [storedContent = "", storedOutbox] = (stored ?? "").split("@");
-  // The default fingerprint of consign's own consumers has a prefix, and also covers the type.
-  const isComparable = content && storedContent && !storedContent.startsWith("content:");
+  const isComparable = content && storedContent && !storedContent.startsWith(OTHER_KIND);
   const hasSameContent =
     !isComparable || content.slice(0, CONTENT_DIGITS) === storedContent.slice(0, CONTENT_DIGITS);
   return hasSameContent && (!outbox || !storedOutbox || outbox === storedOutbox);

@@ -67,7 +67,8 @@ export function knexStore<Tx extends { isTransaction?: boolean }>(
     query: async (tx, sql, values) => (await send(tx, sql, values)).rows,
     execute: async (tx, sql, values) => (await send(tx, sql, values)).rowCount,
     describePool: () => describePool(internals(knex).client),
-    guard: (tx, guard) => override(guardClient(tx, guard, internals(knex).client), refused(guard, "commit", "rollback")),
+    guard: (tx, guard) =>
+      override(guardClient(tx, guard, internals(knex).client), refused(guard, "commit", "rollback")),
   };
   return new Store(driver, options);
 }

@@ -9,7 +9,7 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { type Statement, StatementLostError } from "./driver.js";
 import { isAccessDenied } from "./errors.js";
-import { isSameOperation, KEY_CHARACTERS_MAX } from "./identity.js";
+import { isSameOperation, KEY_CHARACTERS_MAX, withType } from "./identity.js";
 import { LIMITED_MYSQL_SELECT, limitMysqlWait, throwIfLocked } from "./lock-wait.js";
 import {
   FINALIZE,
@@ -41,6 +41,8 @@ const NO_VERSION = " AND comparison_version IS NULL";
 const UPDATE_NOTHING = `${FINALIZE} AND 1 = 0`;
 
 export interface Marker extends Row {
+  /** See `Identity.of`. */
+  typed?: string | undefined;
   isPushed?: boolean;
   /** The other name then belongs to consign's consumer, which would take a copy for its own marker. */
   isFromQueue?: boolean;
@@ -52,7 +54,8 @@ export interface Marker extends Row {
 
 /** What one attempt writes. */
 interface Plan {
-  marker: Marker;
+  /** Has the final fingerprint. */
+  marker: Row;
   /** A push from a queue has none. */
   copy: Row | undefined;
   /** The fingerprint of both rows until the work has succeeded. An account that may not update has none. */
@@ -208,11 +211,12 @@ export class Markers<Tx> {
   #plan(marker: Marker, canUpdate: boolean, mayPrepare: boolean): Plan {
     const { driver } = this.store;
     const provisional = canUpdate ? PROVISIONAL + randomBytes(28).toString("hex") : undefined;
-    const row = { ...marker, fingerprint: provisional ?? marker.fingerprint };
+    const final = { ...marker, fingerprint: withType(marker.fingerprint, marker.typed) };
+    const row = { ...marker, fingerprint: provisional ?? final.fingerprint };
     const copy = marker.isFromQueue ? undefined : copyOf(row);
     if (driver.dialect === "mysql") {
       const insert = this.#render(insertMarker(row));
-      return { marker, copy, provisional, insert, insertIncludesCopy: false, mayPrepare };
+      return { marker: final, copy, provisional, insert, insertIncludesCopy: false, mayPrepare };
     }
 
     // If a statement for both rows counts none, only a provisional fingerprint shows whose marker the table has.
@@ -220,7 +224,7 @@ export class Markers<Tx> {
     const included = keepsExisting && provisional ? copy : undefined;
     const limitsWait = Boolean(marker.isPushed);
     const insert = this.#render(postgresInsertMarker(row, { limitsWait, keepsExisting, copy: included }));
-    return { marker, copy, provisional, insert, insertIncludesCopy: Boolean(included), mayPrepare };
+    return { marker: final, copy, provisional, insert, insertIncludesCopy: Boolean(included), mayPrepare };
   }
 
   /** Returns false, or throws, if a row exists. */
@@ -299,5 +303,5 @@ function otherName({ name, isPushed }: Marker): string {
 /** Throws unless the stored fingerprint is that of a finished attempt with the same content. */
 function checkDuplicate(marker: Marker, stored: string | null): void {
   if (stored?.startsWith(PROVISIONAL)) throw new PartlyAppliedError();
-  if (!isSameOperation(marker.fingerprint, stored)) throw new ConflictError();
+  if (!isSameOperation(marker.fingerprint, marker.typed, stored)) throw new ConflictError();
 }

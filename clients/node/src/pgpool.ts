@@ -1,6 +1,5 @@
-// Keeps statements on the primary behind Pgpool-II, which sends a SELECT to a standby until its transaction has written.
-//
-// Pgpool-II judges a text by its first statement, so BEGIN and COMMIT never share a text with another statement.
+// Keeps statements on the primary behind Pgpool-II, which sends a SELECT to a standby until its transaction has
+// written. It judges a text by its first statement, so BEGIN and COMMIT never share a text with another statement.
 import type { Dialect } from "./driver.js";
 
 /** Must follow ROLLBACK TO SAVEPOINT, at which Pgpool-II forgets the earlier writes. It counts any SET as a write. */

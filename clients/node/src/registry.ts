@@ -130,7 +130,7 @@ export class Registry<Tx> {
     const notJson = "the payload is not valid JSON in UTF-8";
     const json = orReject(notJson, () => decode(message.body));
     const parsed = orReject(notJson, () => parseWithoutRounding(json));
-    const { key, fingerprint, comparesNothing } = identity.of(id, type, json);
+    const { key, fingerprint, comparesNothing, typed } = identity.of(id, type, json);
     const parse = () => (options.schema ? options.schema.parse(parsed) : parsed);
     const payload = orReject("the payload is invalid for the handler", parse);
     if (comparesNothing && !options.optionalFingerprint) {
@@ -145,6 +145,7 @@ export class Registry<Tx> {
       key,
       id,
       fingerprint: withOutbox(fingerprint, message.headers["consign-outbox"]),
+      typed,
       isPushed: Boolean(push),
       isFromQueue: push && message.headers["consign-source"] === "queue",
       ownId: push && message.headers["consign-event-id"],

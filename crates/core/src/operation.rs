@@ -17,6 +17,8 @@ const CONTENT_PREFIX: &str = "content:";
 /// A stored fingerprint may end with this sign and [`OUTBOX_DIGITS`] of the hash of an outbox's name. They replace the end
 /// of the content's hash, or stand alone if columns are compared. The client packages write the same.
 const BEFORE_OUTBOX: char = '@';
+/// In the same place, a client package may write this sign and a hash that covers the message's type.
+const BEFORE_TYPE: char = '#';
 const OUTBOX_DIGITS: usize = 15;
 const CONTENT_DIGITS: usize = 48;
 
@@ -277,7 +279,7 @@ impl Comparison {
             Self::Fingerprint(_) if self.is_content() && !stored.has_content() => true,
             Self::Fingerprint(wanted) => stored.fingerprint.as_deref().is_some_and(|found| {
                 found
-                    .split_once(BEFORE_OUTBOX)
+                    .split_once([BEFORE_OUTBOX, BEFORE_TYPE])
                     .map_or(found == wanted, |(content, _)| content == content_part(wanted))
             }),
         }

@@ -14,6 +14,8 @@ _CONTENT_DIGITS = 48
 _OUTBOX_DIGITS = 15
 # Starts the default fingerprint of consign's own consumers, which also covers the type.
 _OTHER_KIND = "content:"
+_TYPED_DIGITS = 15
+_STORED_TYPED = re.compile(rf"(?:^{_OTHER_KIND}|#)(.{{{_TYPED_DIGITS}}})")
 DIGITS_MAX = 1000
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_]*"
@@ -33,6 +35,8 @@ class Identified(NamedTuple):
     fingerprint: str | None
     # The fingerprint lists names, and the payload has none of them.
     lacks_names: bool = False
+    # A hash of the payload and the type, if the key has the event's id, which two producers can share.
+    typed: str | None = None
 
 
 class Identity:
@@ -49,6 +53,7 @@ class Identity:
         self._parts = re.split(r"[{}]", key)  # text and names alternate
         self._fingerprint = fingerprint
         self._names_event = not _BUILT_IN.isdisjoint(self._parts[1::2])
+        self._has_event_id = "{event_id}" in key
         self._bind = bind
 
     def collides_with(self, other: "Identity") -> bool:
@@ -69,7 +74,9 @@ class Identity:
 
         key = self._render([value(name) for name in self._parts[1::2]])
         if self._fingerprint is None:
-            return Identified(key, hashlib.sha256(content).hexdigest())
+            fingerprint = hashlib.sha256(content).hexdigest()
+            typed = _hash_with_type(fingerprint, event_type) if self._has_event_id else None
+            return Identified(key, fingerprint, typed=typed)
         if not self._fingerprint:
             return Identified(key, None)
         values = {name: value(name) for name in self._fingerprint}
@@ -103,8 +110,24 @@ def with_outbox(fingerprint: str | None, outbox: str | None) -> str | None:
     return f"{(fingerprint or '')[:_CONTENT_DIGITS]}@{digest[:_OUTBOX_DIGITS]}"
 
 
-def is_same_operation(fingerprint: str | None, stored: str | None) -> bool:
-    """Compares the content if both have a fingerprint of it, and the outboxes if both are known."""
+def _hash_with_type(fingerprint: str, event_type: str) -> str:
+    """Returns the first digits of the default fingerprint of consign's own consumers."""
+    digest = hashlib.sha256(f"fingerprint={fingerprint}{event_type}".encode(errors="replace")).hexdigest()
+    return digest[len(_OTHER_KIND) :][:_TYPED_DIGITS]
+
+
+def with_type(fingerprint: str | None, typed: str | None) -> str | None:
+    """Returns what a marker stores. The column has room for the hash of either the outbox or the type."""
+    if not fingerprint or not typed or "@" in fingerprint:
+        return fingerprint
+    return f"{fingerprint[:_CONTENT_DIGITS]}#{typed}"
+
+
+def is_same_operation(fingerprint: str | None, typed: str | None, stored: str | None) -> bool:
+    """Compares each of the type, the content and the outbox that both sides know."""
+    if typed and (found := _STORED_TYPED.search(stored or "")) and found[1] != typed:
+        return False
+
     content, _, outbox = (fingerprint or "").partition("@")
     stored_content, _, stored_outbox = (stored or "").partition("@")
     is_comparable = content and stored_content and not stored_content.startswith(_OTHER_KIND)

@@ -205,7 +205,7 @@ class BaseInbox(Generic[Transaction]):
         if message.id and not _is_valid_id(message.id):
             raise Reject(f"the message id is not text of up to {MESSAGE_ID_BYTES_MAX} bytes without NUL")
         body = body.removeprefix(codecs.BOM_UTF8)
-        key, fingerprint, lacks_names = handler.identity.of(message.id, message.type, body)
+        key, fingerprint, lacks_names, typed = handler.identity.of(message.id, message.type, body)
         try:
             payload = handler.parse(body)
         except Reject:
@@ -222,7 +222,7 @@ class BaseInbox(Generic[Transaction]):
         is_from_queue = pushed and message.headers.get("consign-source") == "queue"
         fingerprint = with_outbox(fingerprint, message.headers.get("consign-outbox"))
         own_id = message.headers.get("consign-event-id") if pushed else None
-        marker = Marker(name, key, message.id, fingerprint, pushed, is_from_queue, own_id)
+        marker = Marker(name, key, message.id, fingerprint, pushed, is_from_queue, own_id, typed)
         return Delivery(message, handler, payload, marker)
 
     def _push_limited(self, delivery: Delivery, limits: Limits, timeout: float | None) -> Result:

@@ -14,7 +14,7 @@ from typing import Generic, Literal, get_args
 from ._driver import Driver, Transaction, Values, is_postgres
 from ._errors import DENIED, database_code, find_hidden_deadlock
 from ._event import qualify
-from ._identity import KEY_CHARACTERS_MAX, is_same_operation
+from ._identity import KEY_CHARACTERS_MAX, is_same_operation, with_type
 from ._lock_wait import LOCK_TIMEOUTS, MarkerLockedError, limit_postgres_wait, limiting_mysql_wait
 from ._log import Warnings, log
 from ._pgpool import on_primary
@@ -46,6 +46,12 @@ class Marker:
     is_from_queue: bool = False
     # The event's own id, from which the id of a direct push can differ.
     own_id: str | None = None
+    # See `Identified`.
+    typed: str | None = None
+
+    @property
+    def final_fingerprint(self) -> str | None:
+        return with_type(self.fingerprint, self.typed)
 
     @property
     def other_key(self) -> str:
@@ -170,7 +176,7 @@ class Markers(Generic[Transaction]):
             with self.begin(within) as transaction:
                 on_postgres = is_postgres(self._driver.dialect(transaction))
                 is_provisional = self._check_privilege(transaction)
-                first = PROVISIONAL + secrets.token_hex(28) if is_provisional else marker.fingerprint
+                first = PROVISIONAL + secrets.token_hex(28) if is_provisional else marker.final_fingerprint
                 attempt = _Attempt(transaction, on_postgres, marker, first)
                 try:
                     has_copy = self._insert(attempt, needs_copy=not marker.is_from_queue)
@@ -303,7 +309,7 @@ class Markers(Generic[Transaction]):
     def _complete(self, attempt: _Attempt[Transaction], has_copy: bool) -> None:
         """After an error that the handler caught, COMMIT can report success for a rolled-back transaction."""
         transaction, marker = attempt.transaction, attempt.marker
-        values = {**marker.primary_keys, "first": attempt.first, "final": marker.fingerprint}
+        values = {**marker.primary_keys, "first": attempt.first, "final": marker.final_fingerprint}
 
         try:
             if not is_partial(attempt.first):
@@ -353,7 +359,7 @@ def _check_duplicate(marker: Marker, stored: str | None) -> None:
     """Raises unless the stored fingerprint is that of a finished attempt with the same content."""
     if is_partial(stored):
         raise partly_applied()
-    if not is_same_operation(marker.fingerprint, stored):
+    if not is_same_operation(marker.fingerprint, marker.typed, stored):
         raise Conflict("conflict: the business key was already applied with other content")
 
 

@@ -7,7 +7,7 @@ use consign_core::declared::{
 };
 use consign_core::delivery::Message;
 use consign_core::json::Json;
-use consign_core::operation::Comparison;
+use consign_core::operation::{Comparison, StoredMarker};
 use consign_core::value::ValueType;
 
 const VECTORS: &str = include_str!("../../../../clients/conformance/vectors.json");
@@ -72,6 +72,18 @@ fn consumers_compute_the_markers_of_the_vectors() {
         let expected = owned("/marker/0").map(|key| (key, owned("/marker/1")));
         assert_eq!(marker(vector, text(&vectors, "/event_id").unwrap()), expected, "{:?}", owned("/name"));
     }
+}
+
+#[test]
+fn consumers_agree_with_the_typed_marker_of_the_vectors() {
+    let vectors = Json::parse(VECTORS.as_bytes()).unwrap();
+    let field = |name| text(&vectors, &format!("/typed_marker/{name}")).unwrap().to_owned();
+    let message =
+        Message { message_type: Some(field("type")), body: field("payload").into(), ..Message::default() };
+
+    assert_eq!(Comparison::content_of(&message), Comparison::Fingerprint(field("of_consumer")));
+    let stored = StoredMarker { fingerprint: Some(field("stored")), ..StoredMarker::default() };
+    assert!(Comparison::Fingerprint(field("without_type")).matches(&stored));
 }
 
 #[test]

@@ -235,7 +235,8 @@ public final class Inbox {
             return transactions.run(connection -> {
                 String fingerprint =
                     key.values == null ? null : Json.sha256(Json.canonical(Json.parse(store.write(key.values))));
-                var marker = new Marker(name, Key.check(key.text), checkId(key.eventId), fingerprint, false, null);
+                var marker =
+                    new Marker(name, Key.check(key.text), checkId(key.eventId), fingerprint, null, false, null);
                 return switch (markers.apply(connection, marker, isJoined, () -> guard(connection, "once()", task))) {
                     case APPLIED -> true;
                     case DUPLICATE -> false;
@@ -370,9 +371,9 @@ public final class Inbox {
             Object tree = Json.parse(json);
             var identity = registration.key().identify(id, type, tree);
             String outbox = message().headers().get("consign-outbox");
-            String fingerprint = Key.withOutbox(identity.fingerprint(), outbox);
+            String fingerprint = Key.toStore(identity, outbox);
             String ownId = pushed ? message().headers().get("consign-event-id") : null;
-            marker = new Marker(consumer(), identity.key(), id, fingerprint, pushed, ownId);
+            marker = new Marker(consumer(), identity.key(), id, fingerprint, identity.typed(), pushed, ownId);
             if (registration.key().lacksFingerprint(tree)) {
                 warnings.warn("consumer %s: a payload of %s has none of the fingerprint's names %s, so a conflict "
                     + "would pass as a duplicate: correct the names, or declare this with "

@@ -18,8 +18,13 @@ public final class Key {
 
     private static final int CONTENT_DIGITS = 48;
     private static final int OUTBOX_DIGITS = 15;
+    private static final int TYPED_DIGITS = 15;
+    // Starts the default fingerprint of consign's own consumers, which also covers the type.
+    private static final String OTHER_KIND = "content:";
+    private static final Pattern STORED_TYPED = Pattern.compile("(?:^" + OTHER_KIND + "|#)(.{" + TYPED_DIGITS + "})");
 
-    record Identity(String key, String fingerprint) {}
+    /** {@code typed} is a hash of the payload and the type, if the key has the id, which two producers can share. */
+    record Identity(String key, String fingerprint, String typed) {}
 
     final String template;
     final List<String> fingerprint;
@@ -105,28 +110,43 @@ public final class Key {
         String key = render(value);
         if (fingerprint != null) {
             if (fingerprint.isEmpty()) {
-                return new Identity(key, null);
+                return new Identity(key, null, null);
             }
             var fields = new HashMap<String, Object>();
             fingerprint.forEach(name -> fields.put(name, value.apply(name)));
             content = Json.canonical(fields, -1);
         }
-        return new Identity(key, Json.sha256(content));
+        String digest = Json.sha256(content);
+        boolean comparesType = fingerprint == null && template.contains("{event_id}");
+        return new Identity(key, digest, comparesType ? hashWithType(digest, type) : null);
     }
 
-    /** Ends a marker's fingerprint with a hash of the outbox's name, because two tenants can have the same key. */
-    static String withOutbox(String content, String outbox) {
+    /** Returns the first digits of the default fingerprint of consign's own consumers. */
+    private static String hashWithType(String content, String type) {
+        return Json.sha256("fingerprint=" + content + type).substring(OTHER_KIND.length()).substring(0, TYPED_DIGITS);
+    }
+
+    /**
+     * Ends a marker's fingerprint with a hash of the outbox's name, because two tenants can have the same key. The
+     * column has room for the hash of either the outbox or the type.
+     */
+    static String toStore(Identity identity, String outbox) {
+        String content = identity.fingerprint();
         if (outbox == null || outbox.isEmpty()) {
-            return content;
+            return identity.typed() == null ? content : contentPart(content) + "#" + identity.typed();
         }
         return contentPart(content) + "@" + Json.sha256(outbox).substring(0, OUTBOX_DIGITS);
     }
 
-    /** Compares the content if both have a fingerprint of it, and the outboxes if both are known. */
-    static boolean isSameOperation(String own, String stored) {
-        // The default fingerprint of consign's own consumers has a prefix, and also covers the type.
+    /** Compares each of the type, the content and the outbox that both sides know. */
+    static boolean isSameOperation(String own, String typed, String stored) {
+        var storedTyped = STORED_TYPED.matcher(stored == null ? "" : stored);
+        if (typed != null && storedTyped.find() && !storedTyped.group(1).equals(typed)) {
+            return false;
+        }
+
         boolean isComparable =
-            !contentPart(own).isEmpty() && !contentPart(stored).isEmpty() && !stored.startsWith("content:");
+            !contentPart(own).isEmpty() && !contentPart(stored).isEmpty() && !stored.startsWith(OTHER_KIND);
         boolean hasSameContent = !isComparable || contentPart(own).equals(contentPart(stored));
         return hasSameContent
             && (outboxPart(own).isEmpty() || outboxPart(stored).isEmpty()

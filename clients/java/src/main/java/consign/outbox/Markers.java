@@ -57,7 +57,8 @@ final class Markers {
     private static final String UPDATE_NOTHING = "UPDATE @consumed_operation SET fingerprint = NULL WHERE 1 = 0";
 
     /** {@code ownId} is the event's own id, from which the id of a direct push can differ. */
-    record Marker(String consumer, String key, String eventId, String fingerprint, boolean isPushed, String ownId) {
+    record Marker(String consumer, String key, String eventId, String fingerprint, String typed, boolean isPushed,
+            String ownId) {
         /** Returns the key as the other path computes it, which would reject one that is too long. */
         String otherKey() {
             String other = eventId == null || ownId == null ? key : key.replace(eventId, ownId);
@@ -205,7 +206,7 @@ final class Markers {
     /** Throws unless the database accepts a new marker now. */
     void probe(String consumer) throws Exception {
         store.inTransaction(connection -> {
-            var marker = new Marker(consumer, "probe:" + randomHex(), null, null, false, null);
+            var marker = new Marker(consumer, "probe:" + randomHex(), null, null, null, false, null);
             apply(connection, marker, Scope.PROBE, null, () -> {});
             connection.rollback();
             return null;
@@ -315,7 +316,7 @@ final class Markers {
         if (isProvisional(existing)) {
             return Claim.PARTLY_APPLIED;
         }
-        return Key.isSameOperation(marker.fingerprint(), existing) ? Claim.DUPLICATE : Claim.CONFLICT;
+        return Key.isSameOperation(marker.fingerprint(), marker.typed(), existing) ? Claim.DUPLICATE : Claim.CONFLICT;
     }
 
     private static boolean isProvisional(String fingerprint) {
