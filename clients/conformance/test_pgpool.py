@@ -70,6 +70,20 @@ def apply(service: Service, path: str, order: Order) -> str:
 PATHS = ("handle", "push", "queue", "once", "joined once")
 
 
+def test_duplicate_is_recognized_before_the_standby_has_its_marker(balanced: Service) -> None:
+    """This test comes first, because a prepared statement stays on the node that has prepared it."""
+    for path in PATHS:
+        order = Order()
+        assert balanced.handle(order) == "ack applied"
+
+        assert (path, apply(balanced, path, order), balanced.stored(order)[0]) == (path, "duplicate", 1)
+
+    # A push from a queue looks for a marker without a copy in a transaction that only reads.
+    order, table = Order(), f"{balanced.prefix}consumed_operation (consumer_name, business_key)"
+    balanced.database.execute(f"INSERT INTO {table} VALUES ('{balanced.name}', '{order.key}')")
+    assert (apply(balanced, "queue", order), balanced.stored(order)[0]) == ("duplicate", 0)
+
+
 def test_handler_reads_the_latest_commit_before_its_first_write(balanced: Service) -> None:
     previous = Order()
     assert balanced.handle(previous) == "ack applied"
@@ -127,14 +141,6 @@ def test_joined_transaction_stays_on_the_primary_after_once_has_failed(balanced:
         assert "rollback-only" in answer["error"]
     else:
         assert ("failed on request" in answer["error"], balanced.notes(order)) == (True, ["after"])
-
-
-def test_duplicate_is_recognized_before_the_standby_has_its_marker(balanced: Service) -> None:
-    for path in PATHS:
-        order = Order()
-        assert balanced.handle(order) == "ack applied"
-
-        assert (path, apply(balanced, path, order), balanced.stored(order)[0]) == (path, "duplicate", 1)
 
 
 def test_attempt_ends_its_transaction_on_both_nodes(balanced: Service) -> None:

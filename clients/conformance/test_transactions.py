@@ -192,3 +192,25 @@ def test_account_without_the_update_privilege_keeps_working_and_gets_one_warning
         assert len(limited.warnings("GRANT UPDATE")) == 1
     assert service.handle(order) == "ack duplicate"
     assert service.stored(order) == ONCE
+
+
+@pytest.mark.full
+@pytest.mark.only(database="postgres", library="sqlalchemy pg jdbc sql")
+def test_error_names_row_security_if_it_hides_the_marker_from_an_update(service: Service) -> None:
+    table, order = f"{service.prefix}consumed_operation", Order()
+    service.database.execute(
+        f"ALTER TABLE {table} ENABLE ROW LEVEL SECURITY",
+        f"CREATE POLICY reads ON {table} FOR SELECT USING (true)",
+        f"CREATE POLICY inserts ON {table} FOR INSERT WITH CHECK (true)",
+    )
+    try:
+        with (
+            service.database.account({table: "ALL", "effect": "INSERT"}, service.schema) as account,
+            running(service.variant, service.database, account) as limited,
+        ):
+            error = limited.ask("once", key=order.key, payload=order, join=False)["error"]
+    finally:
+        drops = (f"DROP POLICY {name} ON {table}" for name in ("reads", "inserts"))
+        service.database.execute(f"ALTER TABLE {table} DISABLE ROW LEVEL SECURITY", *drops)
+
+    assert ("row security" in error, service.stored(order)) == (True, NOTHING)
