@@ -10,6 +10,8 @@ use consign_store::criteria::Criteria;
 use consign_store::record::Audit;
 use consign_store::{Outbox, Scan};
 
+use crate::problems::waiting::trace_command;
+
 /// The default limit of one retry by filter.
 pub const EVENTS_MAX: u32 = 10_000;
 /// Events per transaction.
@@ -49,6 +51,13 @@ pub async fn check(outbox: &Outbox, id: &EventId) -> anyhow::Result<()> {
                 .is_some_and(|error| matches!(FailureReason::parse(&error), FailureReason::Paused(_))) =>
         {
             bail!("the event waits for its paused destination: run `consign resume`")
+        }
+        // That equality marks a postponed follower.
+        "NEW" if traced.locked_until.is_some() && traced.locked_until == traced.available_at => {
+            bail!(
+                "the event waits behind an earlier event of its aggregate, which `{}` names",
+                trace_command(id.as_str())
+            )
         }
         // A leader leaves the rows of a paused destination unchanged.
         "NEW" => bail!(

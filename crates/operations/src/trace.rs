@@ -7,7 +7,7 @@
 //!
 //! `search`, `by_id`, `cancelled`, `keys`, `other_names` and `history` find the events. `sending`, `judge`, `applied`, `marker_age`,
 //! `provider`, `push` and `handler` interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
-//! sums them up. `links` has the records that the lines refer to. `reception` judges many events at once, for lists.
+//! sums them up. `links` has the records that the lines refer to. `reception` and `turns` judge many events at once, for lists.
 //!
 //! A report has *facts*, each with the strength of its evidence, and *gaps*, which say what is unknown and why. A
 //! `Sender` is an outbox, and a `Receiver` is a consumer of a queue.
@@ -18,11 +18,9 @@ use consign_broker::admin::Lookup;
 use consign_config::Config;
 use consign_core::delivery::Position;
 use consign_core::event::{Event, EventId, REPROCESSED_HEADER};
-use consign_core::relay::Order;
 use consign_core::route::Route;
 use consign_socket::lookup;
 use consign_store::Outbox;
-use consign_store::outbox::ordered::blockers::find_blockers;
 use consign_store::trace::TracedEvent;
 use futures_util::future::join_all;
 
@@ -49,6 +47,7 @@ pub mod reception;
 pub mod report;
 mod search;
 mod sending;
+pub mod turns;
 pub mod verdict;
 
 use applied::TracedTable;
@@ -142,14 +141,11 @@ impl Tracer<'_> {
             Some(Err(_)) | None => TracedDestination::Unnamed,
         };
 
+        let turn = read_turn(&mut lines, sender, traced).await;
+
         // `copies` says whether the event has reached the broker: certainly, perhaps, or not at all.
-        let mut copies = sending::broker(&mut lines, destination, traced, &attempts);
+        let mut copies = sending::broker(&mut lines, destination, traced, &attempts, turn.as_ref());
         let destination = destination.name();
-        if config.relay.settings.order != Order::Competing && traced.status == "NEW" {
-            let source = sender.outbox.append_only.as_ref();
-            let blockers = query(find_blockers(store, source, Some(event_id))).await;
-            sending::blocker(&mut lines, destination, &blockers);
-        }
         if config.has_leader(&sender.outbox) && traced.status == "NEW" {
             let why = "in exclusive mode, the leader updates a row only after the publish has ended";
             lines.gap("whether the event is being published", Reason::NotQueryable, why);
@@ -275,6 +271,20 @@ impl Tracer<'_> {
             if let Err(failure) = config {
                 lines.failure((Handoff::Effect, name), failure);
             }
+        }
+    }
+}
+
+/// Returns the turn of an event that waits behind another, and reports a failed lookup.
+async fn read_turn(lines: &mut TraceLines<'_>, sender: &Sender, traced: &TracedEvent) -> Option<turns::Turn> {
+    if traced.status != "NEW" {
+        return None;
+    }
+    match turns::read(sender, &[traced.event_id.as_str()]).await {
+        Ok(mut found) => found.remove(&traced.event_id),
+        Err(failure) => {
+            lines.gap("whether an earlier event holds this one back", failure.reason, failure.text);
+            None
         }
     }
 }

@@ -292,3 +292,41 @@ async fn status_names_the_event_that_blocks_an_aggregate_and_the_command_that_en
     let _relay = Child::start("relay", config, &environment);
     deployment.until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_postponed_event_waits_behind_a_named_one_and_no_healthy_event_is_offered_for_a_discard() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let environment = [("CONSIGN__RELAY__MODE", "ordered")];
+    let run =
+        |arguments: &[&str]| run_with_variables(arguments, &deployment.config, &environment).unwrapped();
+    run(&["migrate"]).assert_success();
+    for id in ["first", "second"] {
+        deployment.insert_payment(id, 1, 7, 1).await;
+    }
+    // Both were postponed as followers, and a claim has then taken the first.
+    deployment
+        .run(
+            "UPDATE outbox_event SET available_at = '2099-01-01 00:00:00.000000', consign_delay = 0;
+             UPDATE outbox_event SET locked_until = available_at;
+             UPDATE outbox_event SET status = 'SENDING', attempts = 1, locked_until = '2098-01-01 00:00:00.000000'
+             WHERE event_id = 'first'",
+        )
+        .await;
+
+    for command in ["status", "doctor"] {
+        let output = run(&[command]);
+        assert!(!output.mentions("not due") && !output.mentions("discard outbox"), "{}", output.stdout);
+    }
+    let traced = run(&["trace", "second"]);
+    traced.assert_stdout(3, &["held back by the earlier event first, which a relay is delivering"]);
+    assert!(!traced.mentions("2099"), "{}", traced.stdout);
+    run(&["retry", "second"]).assert_stderr(1, &["waits behind an earlier event"]);
+
+    deployment
+        .run("UPDATE outbox_event SET status = 'NEW', attempts = 0, last_error = 'refused' WHERE event_id = 'first'")
+        .await;
+
+    let status = run(&["status"]);
+    assert!(status.mentions("\"first\" is waiting for destination and holds back 1"), "{}", status.stdout);
+    assert!(!status.mentions("discard outbox"), "{}", status.stdout);
+}

@@ -200,13 +200,11 @@ fn delayed_aggregates(order: &OrderRow) -> Option<RuntimeProblem> {
         first.aggregate_id,
     );
     // In an outage every aggregate is delayed, so the next command must not be one that loses an event.
-    let remedy = first.command.as_ref().map_or_else(
-        || "make its row due or delete it".to_owned(),
-        |command| format!("give the event up with `{command}`"),
-    );
+    let shortcut =
+        first.command.as_ref().map(|command| format!("; to end it now, give the event up with `{command}`"));
     let problem = RuntimeProblem::warning("order-delayed", Subject::Outbox(order.name.clone()), text)
         .with_count(order.delayed.len() as u64)
-        .with_fix(format!("the wait ends when that event is sent; to end it now, {remedy}"))
+        .with_fix(format!("the wait ends when that event is sent{}", shortcut.unwrap_or_default()))
         .with_command(trace_command(&first.event_id));
     Some(problem)
 }

@@ -198,7 +198,7 @@ pub(crate) fn skip_advice(consumer: &str, count: u64) -> String {
     )
 }
 
-pub(super) fn trace_command(id: &str) -> String {
+pub(crate) fn trace_command(id: &str) -> String {
     format!("consign trace {}", shell_operand(id))
 }
 

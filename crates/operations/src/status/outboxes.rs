@@ -127,11 +127,11 @@ pub struct DelayedRow {
     pub aggregate_type: Option<String>,
     pub aggregate_id: String,
     pub event_id: String,
-    /// `failing` or `not_due`.
+    /// `failing`, `waiting_for_destination` or `not_due`.
     pub cause: &'static str,
     pub due_at: Option<String>,
     pub waiting: usize,
-    /// The command that ends the wait by giving up the event. A row of a source table has none.
+    /// The command that ends the wait by giving up the event. Only a failing event has one.
     pub command: Option<String>,
 }
 
@@ -313,7 +313,7 @@ async fn read_one(
                     order.free
                 ));
             }
-            let blockers = find_blockers(&table, outbox.append_only.as_ref(), None).await;
+            let blockers = find_blockers(&table, outbox.append_only.as_ref()).await;
             let blockers =
                 notes.unless_failed(&format!("{subject}: the events that hold back others"), blockers);
             found.order.push(order_row(config, outbox, order, blockers));
@@ -447,12 +447,13 @@ fn order_row(
         waiting: it.waiting,
     });
     let delayed = blockers.into_iter().take(BLOCKED_MAX as usize).map(|it| {
-        let (cause, is_in_outbox) = match it.cause {
-            BlockerCause::Failing => ("failing", true),
-            BlockerCause::NotDue => ("not_due", outbox.append_only.is_none()),
+        let cause = match it.cause {
+            BlockerCause::Failing => "failing",
+            BlockerCause::AwaitsDestination => "waiting_for_destination",
+            BlockerCause::NotDue => "not_due",
         };
         DelayedRow {
-            command: is_in_outbox.then(|| command("discard", &it.event_id)),
+            command: (it.cause == BlockerCause::Failing).then(|| command("discard", &it.event_id)),
             aggregate_type: it.aggregate_type,
             aggregate_id: it.aggregate_id,
             event_id: it.event_id,

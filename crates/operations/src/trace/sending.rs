@@ -7,11 +7,11 @@ use consign_core::failure::FailureReason;
 use consign_core::finding::counted;
 use consign_core::printed::shell_operand;
 use consign_core::value::Timestamp;
-use consign_store::outbox::ordered::blockers::{Blocker, BlockerCause};
 use consign_store::trace::{TracedAttempt, TracedEvent};
 
 use super::links::LinkTarget;
 use super::report::{Evidence, Handoff, Reason, TraceLines};
+use super::turns::{self, Turn};
 use crate::places::Answer;
 use crate::stuck::next_attempt::WaitReason;
 
@@ -75,12 +75,13 @@ pub fn intent(lines: &mut TraceLines<'_>, outbox: &str, traced: &TracedEvent) {
 }
 
 /// Reports the event's publish attempts and status, and returns whether it has reached the broker. `answer` lists
-/// the attempts newest first.
+/// the attempts newest first, and `turn` is set if the event waits behind another.
 pub fn broker(
     lines: &mut TraceLines<'_>,
     destination: TracedDestination<'_>,
     traced: &TracedEvent,
     answer: &Answer<Option<Vec<TracedAttempt>>>,
+    turn: Option<&Turn>,
 ) -> BrokerCopies {
     let known = answer.as_ref().ok().and_then(Option::as_deref).unwrap_or_default();
     let copies = attempts(lines, destination, known);
@@ -93,7 +94,16 @@ pub fn broker(
     } else if !is_logged && ended_attempts > 0 {
         lines.gap(what, Reason::AttemptsGone, "attempts are not logged, or have been purged");
     }
-    status_line(lines, destination, traced, answer.is_ok().then_some(known), copies == BrokerCopies::Out);
+    match turn {
+        Some(turn) => turn_line(lines, destination, traced, turn),
+        None => status_line(
+            lines,
+            destination,
+            traced,
+            answer.is_ok().then_some(known),
+            copies == BrokerCopies::Out,
+        ),
+    }
     match traced.status.as_str() {
         "SENT" => BrokerCopies::Out,
         // A replay resets the attempts, so without the log, even a NEW event may have been sent before.
@@ -104,18 +114,30 @@ pub fn broker(
     }
 }
 
-/// Reports the earlier event for which the traced event waits in ordered mode.
-pub fn blocker(lines: &mut TraceLines<'_>, destination: &str, answer: &Answer<Vec<Blocker>>) {
-    if let Err(failure) = answer {
-        lines.gap("whether an earlier event holds this one back", failure.reason, &failure.text);
-    }
-    for Blocker { event_id, cause, due_at, .. } in answer.iter().flatten() {
-        let state = match cause {
-            BlockerCause::Failing => "has failed, and is due again at",
-            BlockerCause::NotDue => "is scheduled for",
-        };
-        let text = format!("held back by the earlier event {event_id}, which {state} the time shown");
-        lines.fact((Handoff::Broker, destination), Evidence::Missing, due_at.as_ref(), text);
+/// Reports the event for which a NEW event waits. A relay has set the event's own due time, so that is not shown.
+fn turn_line(
+    lines: &mut TraceLines<'_>,
+    destination: TracedDestination<'_>,
+    traced: &TracedEvent,
+    turn: &Turn,
+) {
+    let (text, at) = turns::describe(turn);
+    let is_informative = |error: &&str| {
+        !error.is_empty()
+            && FailureReason::parse(error) != FailureReason::BehindEarlierEvent
+            && !lines.mention(error)
+    };
+    let error = traced.last_error.as_deref().filter(is_informative);
+    let error = error.map(|error| format!("; its own last error: {}", FailureReason::without_unknown(error)));
+
+    lines.fact(
+        (Handoff::Broker, destination.name()),
+        Evidence::Missing,
+        at,
+        text + &error.unwrap_or_default(),
+    );
+    if let Turn::Behind { event_id, .. } = turn {
+        lines.link_event(Some(event_id));
     }
 }
 

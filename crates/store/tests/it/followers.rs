@@ -2,9 +2,12 @@
 
 use consign_conformance::ordered::OrderedRow;
 use consign_conformance::store::request::{claim, ids, sweeping};
+use consign_core::event::EventId;
+use consign_core::failure::FailureReason;
 use consign_core::ports::OutboxStore;
+use consign_core::relay::{DeadHead, Order};
 use consign_store::PayloadColumn;
-use consign_store::outbox::ordered::blockers::{BlockerCause, find_blockers};
+use consign_store::outbox::ordered::blockers::{BlockerCause, BlockerState, Turn, find_blockers, find_turns};
 
 use crate::ordered::BLOCK;
 use crate::site::{Place, Site};
@@ -15,6 +18,8 @@ on_every_database!(
     followers_are_found_behind_a_page_of_scheduled_events,
     a_minimal_table_postpones_followers_briefly,
     a_blocker_is_named,
+    a_follower_names_the_event_that_it_waits_behind,
+    only_its_own_failure_makes_a_blocker_failing,
 );
 
 const DAY_MILLIS: i64 = 86_400_000;
@@ -96,11 +101,62 @@ async fn a_blocker_is_named(place: Place) {
         site.append(&harmless, 3, false).await;
         let outbox = site.outbox().await;
 
-        for follower in [None, Some("shipped")] {
-            let [blocker] = find_blockers(&outbox, None, follower).await.unwrap().try_into().unwrap();
-            assert_eq!((blocker.event_id.as_str(), blocker.cause), ("failed", BlockerCause::Failing));
-            assert_eq!(blocker.followers, ["paid", "shipped"]);
-        }
-        assert!(find_blockers(&outbox, None, Some("first")).await.unwrap().is_empty());
+        let [blocker] = find_blockers(&outbox, None).await.unwrap().try_into().unwrap();
+        assert_eq!((blocker.event_id.as_str(), blocker.cause), ("failed", BlockerCause::Failing));
+        assert_eq!(blocker.followers, ["paid", "shipped"]);
+        let order = Order::PerAggregate { dead: DeadHead::Block };
+        let turns = find_turns(&outbox, None, order, &["failed", "shipped", "first"]).await.unwrap();
+        assert_eq!(turns.keys().collect::<Vec<_>>(), ["shipped"]);
+    }
+}
+
+async fn a_follower_names_the_event_that_it_waits_behind(place: Place) {
+    let site = Site::ordered(place, PayloadColumn::Json).await;
+    block(&site).await;
+    let outbox = site.outbox().await;
+    assert!(outbox.can_retry(&EventId::stored("failed")).await.unwrap());
+    assert!(!outbox.can_retry(&EventId::stored("shipped")).await.unwrap());
+
+    let failing = BlockerState::Waiting(BlockerCause::Failing);
+    for (change, dead, expected) in [
+        ("status = 'NEW' WHERE event_id = 'failed'", DeadHead::Block, Some(("failed", failing))),
+        ("status = 'DEAD' WHERE event_id = 'failed'", DeadHead::Block, Some(("failed", BlockerState::Dead))),
+        ("status = 'DEAD' WHERE event_id = 'failed'", DeadHead::Skip, Some(("paid", BlockerState::Ready))),
+        ("status = 'SENDING' WHERE event_id = 'paid'", DeadHead::Skip, Some(("paid", BlockerState::Sending))),
+        ("status = 'SENT' WHERE event_id <> 'shipped'", DeadHead::Block, None),
+    ] {
+        site.update(change).await;
+
+        let turns = find_turns(&outbox, None, Order::PerAggregate { dead }, &["shipped"]).await.unwrap();
+
+        let found = match &turns["shipped"] {
+            Turn::Behind { event_id, state, .. } => Some((event_id.as_str(), *state)),
+            Turn::Next => None,
+        };
+        assert_eq!(found, expected, "{change}");
+    }
+}
+
+async fn only_its_own_failure_makes_a_blocker_failing(place: Place) {
+    let site = Site::ordered(place, PayloadColumn::Json).await;
+    block(&site).await;
+    let outbox = site.outbox().await;
+    site.update("last_outcome = 'retry' WHERE event_id = 'failed'").await;
+    let failure =
+        |attempts: u32, error: FailureReason<'_>| format!("attempts = {attempts}, last_error = '{error}'");
+
+    for (change, expected) in [
+        (failure(1, FailureReason::HandlerFailed("500")), Some(BlockerCause::Failing)),
+        (failure(1, FailureReason::HandlerFailed("429")), Some(BlockerCause::AwaitsDestination)),
+        (failure(1, FailureReason::DestinationUnavailable("refused")), Some(BlockerCause::AwaitsDestination)),
+        (failure(0, FailureReason::Other("refused")), Some(BlockerCause::AwaitsDestination)),
+        // A claim has taken the row as a postponed follower, so it is still due in the future.
+        ("status = 'SENDING', attempts = 1, last_error = NULL".into(), None),
+    ] {
+        site.update(&format!("{change} WHERE event_id = 'failed'")).await;
+
+        let blockers = find_blockers(&outbox, None).await.unwrap();
+
+        assert_eq!(blockers.first().map(|blocker| blocker.cause), expected, "{change}");
     }
 }

@@ -107,7 +107,13 @@ fn a_confirmed_publish_is_proved_and_an_unconfirmed_one_may_have_arrived() {
         let case = format!("{status}, {answer:?}");
         let mut found = None;
         let (lines, gaps, _) = judged(|lines| {
-            found = Some(broker(lines, TracedDestination::Recorded("main"), &row(status, attempts), &answer));
+            found = Some(broker(
+                lines,
+                TracedDestination::Recorded("main"),
+                &row(status, attempts),
+                &answer,
+                None,
+            ));
         });
         assert_eq!((&lines[..], &gaps[..], found), (evidence, reasons, Some(copies)), "{case}");
     }
@@ -295,8 +301,9 @@ fn repeated_failures_are_reported_once_and_no_line_contradicts_another() {
     const ERROR: &str = "unknown: the provider answered 500";
     let event = TracedEvent { last_error: Some(ERROR.into()), ..row("NEW", 0) };
     let texts = |log| {
-        let (_, gaps, report) =
-            judged(|lines| _ = broker(lines, TracedDestination::Recorded("main"), &event, &Ok(Some(log))));
+        let (_, gaps, report) = judged(|lines| {
+            _ = broker(lines, TracedDestination::Recorded("main"), &event, &Ok(Some(log)), None);
+        });
         (report.facts.into_iter().map(|fact| fact.text).collect::<Vec<_>>(), gaps.len())
     };
 

@@ -1,12 +1,14 @@
 //! Finds the unsent events that hold back later events of their aggregates, for `status` and `trace`.
 //!
-//! Such an event is a *blocker*, and the later ones are its *followers*. Only a sample of the pending rows is read, so
-//! a blocker can be missed, and can have more followers. `status.rs` finds the dead letters that block.
+//! Such an event is a *blocker*, and the later ones are its *followers*. [`find_blockers`] reads only a sample of the
+//! pending rows, so a blocker can be missed, and can have more followers. `status.rs` finds the dead letters that block.
+//! [`find_turns`] starts from the followers instead.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use consign_core::failure::FailureReason;
 use consign_core::ports::StoreError;
+use consign_core::relay::{DeadHead, Order};
 
 use super::followers::SHORT_DELAY_MAX;
 use crate::driver::database::Backend;
@@ -14,7 +16,7 @@ use crate::driver::session::Row;
 use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::outbox::source::SourceTable;
-use crate::sql::BLOCKER_SAMPLE;
+use crate::sql::{BLOCKER_OF, BLOCKER_SAMPLE};
 use crate::table::numbers::micros;
 
 /// The most pending rows that are read from each table.
@@ -23,10 +25,37 @@ const SAMPLE_ROWS: u32 = 10_000;
 /// Why a blocker is not sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlockerCause {
-    /// Its last attempt has failed.
+    /// Its own last attempt has failed.
     Failing,
+    /// It has not failed, but its destination is unavailable or slow, or has asked it to wait.
+    AwaitsDestination,
     /// It is not due, and its table cannot show whether that is a schedule or a backoff.
     NotDue,
+}
+
+/// The state of the event that a follower waits behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BlockerState {
+    /// It is NEW, and waits for a reason of its own.
+    Waiting(BlockerCause),
+    /// It is NEW, and a relay can take it.
+    Ready,
+    Sending,
+    Dead,
+}
+
+/// What a NEW event waits for in ordered mode. Its own due time then says nothing about when it is sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Turn {
+    /// Another event of its aggregate goes first.
+    Behind {
+        event_id: String,
+        state: BlockerState,
+        /// The due time of that event if it is [`BlockerState::Waiting`], by the database's clock.
+        due_at: Option<String>,
+    },
+    /// A relay has postponed it behind an event that has ended since.
+    Next,
 }
 
 /// An unsent event, and the events that wait for it.
@@ -54,43 +83,103 @@ pub(in crate::outbox) struct SampledRow {
 
 impl SampledRow {
     pub(in crate::outbox) fn read(event_id: String, row: &Row) -> Result<Self, sqlx::Error> {
-        // A row with an invalid aggregate must not fail the whole report.
-        let text = |column: &str| {
-            let bytes = row.get::<Option<Vec<u8>>>(column);
-            bytes.map(|bytes| bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
-        };
-
-        let is_ready: bool = row.get("is_ready")?;
-        let error = text("last_error")?.filter(|error| !error.is_empty());
-        let cause = match error.as_deref().map(FailureReason::parse) {
-            Some(reason) if reason.is_postponement() || reason.is_slow_handler() && !is_ready => None,
-            Some(reason) if reason.is_requested_wait() && is_ready => None,
-            Some(_) => Some(BlockerCause::Failing),
-            None if row.get("has_attempts")? => Some(BlockerCause::Failing),
-            None => (!is_ready).then_some(BlockerCause::NotDue),
-        };
         Ok(Self {
             event_id,
-            aggregate_type: text("aggregate_type")?,
-            aggregate_id: text("aggregate_id")?,
-            due_at: text("due_at")?,
-            cause,
+            aggregate_type: read_text(row, "aggregate_type")?,
+            aggregate_id: read_text(row, "aggregate_id")?,
+            due_at: read_text(row, "due_at")?,
+            cause: read_cause(row)?,
         })
     }
 }
 
-/// Returns the blockers of an ordered outbox and its `source` table, or only the blocker of the event `follower`.
+/// A row with invalid text must not fail the whole report.
+fn read_text(row: &Row, column: &str) -> Result<Option<String>, sqlx::Error> {
+    Ok(row.get::<Option<Vec<u8>>>(column)?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+}
+
+/// Returns `None` if only an earlier event or a relay makes the row wait.
+fn read_cause(row: &Row) -> Result<Option<BlockerCause>, sqlx::Error> {
+    let is_ready: bool = row.get("is_ready")?;
+    let has_attempts: bool = row.get("has_attempts")?;
+    let error = read_text(row, "last_error")?.filter(|error| !error.is_empty());
+
+    // An event that was not tried quotes the error of others as its root cause.
+    let is_own_failure = |reason: FailureReason<'_>| {
+        has_attempts
+            && reason.root_cause() == reason
+            && !(reason.is_requested_wait() || reason.is_slow_handler() || reason.is_locked_marker())
+    };
+    Ok(match error.as_deref().map(FailureReason::parse) {
+        Some(reason) if reason.is_postponement() || reason.is_slow_handler() && !is_ready => None,
+        Some(reason) if reason.is_requested_wait() && is_ready => None,
+        Some(reason) if is_own_failure(reason) => Some(BlockerCause::Failing),
+        Some(_) => Some(BlockerCause::AwaitsDestination),
+        None if has_attempts => Some(BlockerCause::Failing),
+        None => (!is_ready).then_some(BlockerCause::NotDue),
+    })
+}
+
+/// Returns the turn of those of `ids` that wait behind another event, by their ids. Outside ordered mode, none does.
+pub async fn find_turns<D: Backend>(
+    outbox: &Outbox<D>,
+    source: Option<&SourceTable>,
+    order: Order,
+    ids: &[&str],
+) -> Result<HashMap<String, Turn>, StoreError> {
+    let Order::PerAggregate { dead } = order else { return Ok(HashMap::new()) };
+    if ids.is_empty() {
+        return Ok(HashMap::new());
+    }
+    if source.is_some() {
+        return Ok(turns_behind(find_blockers(outbox, source).await?, ids));
+    }
+
+    let prepared = outbox.prepared().await?;
+    let select = outbox.search_query(BLOCKER_OF, &prepared, [(Flag::BLOCK, dead == DeadHead::Block)]);
+    let select =
+        select.set("within", micros(SHORT_DELAY_MAX)).list("ids", prepared.ids.bind_all(ids.iter().copied()));
+    let read = |row: &Row| {
+        let turn = read_turn(row, prepared.ids.find(row, "blocker_id")?)?;
+        Ok(prepared.ids.find(row, "event_id")?.zip(turn))
+    };
+    Ok(outbox.store().list(select, read).await?.into_iter().flatten().collect())
+}
+
+/// Reads a row of `blocker_of.sql`.
+fn read_turn(row: &Row, blocker: Option<String>) -> Result<Option<Turn>, sqlx::Error> {
+    let Some(event_id) = blocker else { return Ok(row.get::<bool>("is_postponed")?.then_some(Turn::Next)) };
+    let state = if row.get("is_dead")? {
+        BlockerState::Dead
+    } else if row.get("is_sending")? {
+        BlockerState::Sending
+    } else {
+        read_cause(row)?.map_or(BlockerState::Ready, BlockerState::Waiting)
+    };
+    let due_at = read_text(row, "due_at")?.filter(|_| matches!(state, BlockerState::Waiting(_)));
+    Ok(Some(Turn::Behind { event_id, state, due_at }))
+}
+
+/// Returns the turns of those of `ids` that follow one of the `blockers`. The followers of a source table are in another
+/// table than its failed events, so only a sample connects them.
+fn turns_behind(blockers: Vec<Blocker>, ids: &[&str]) -> HashMap<String, Turn> {
+    let mut turns = HashMap::new();
+    for Blocker { event_id, cause, due_at, followers, .. } in blockers {
+        let turn = Turn::Behind { event_id, state: BlockerState::Waiting(cause), due_at };
+        let wanted = followers.into_iter().filter(|id| ids.contains(&id.as_str()));
+        turns.extend(wanted.map(|id| (id, turn.clone())));
+    }
+    turns
+}
+
+/// Returns the blockers of an ordered outbox and its `source` table.
 pub async fn find_blockers<D: Backend>(
     outbox: &Outbox<D>,
     source: Option<&SourceTable>,
-    follower: Option<&str>,
 ) -> Result<Vec<Blocker>, StoreError> {
     let prepared = outbox.prepared().await?;
-    let select = outbox.search_query(BLOCKER_SAMPLE, &prepared, [(Flag::BY_KEY, follower.is_some())]);
-    let mut select = select.set("within", micros(SHORT_DELAY_MAX)).set("limit", SAMPLE_ROWS);
-    if let Some(id) = follower {
-        select = select.set("id", prepared.ids.bind(id));
-    }
+    let select = outbox.search_query(BLOCKER_SAMPLE, &prepared, []);
+    let select = select.set("within", micros(SHORT_DELAY_MAX)).set("limit", SAMPLE_ROWS);
     let read =
         |row: &Row| prepared.ids.find(row, "event_id")?.map(|id| SampledRow::read(id, row)).transpose();
     let mut rows: Vec<_> = outbox.store().list(select, read).await?.into_iter().flatten().collect();
@@ -98,8 +187,7 @@ pub async fn find_blockers<D: Backend>(
     if let Some(table) = source.filter(|table| has_blocker || table.available_at.is_some()) {
         rows.extend(outbox.intake(table.clone()).sample_pending_rows(SAMPLE_ROWS).await?);
     }
-    let is_wanted = |id: &String| follower.is_none_or(|follower| id == follower);
-    Ok(first_blockers(rows).filter(|blocker| blocker.followers.iter().any(is_wanted)).collect())
+    Ok(first_blockers(rows).filter(|blocker| !blocker.followers.is_empty()).collect())
 }
 
 /// Returns the first blocker of each aggregate, with its followers. `rows` must be in the order of publishing.
@@ -111,7 +199,9 @@ fn first_blockers(rows: Vec<SampledRow>) -> impl Iterator<Item = Blocker> {
         match (blockers.get_mut(&key), cause) {
             // An event that is not due would wait anyway.
             (Some(_), Some(BlockerCause::NotDue)) | (None, None) => {}
-            (Some(blocker), Some(BlockerCause::Failing) | None) => blocker.followers.push(event_id),
+            (Some(blocker), Some(BlockerCause::Failing | BlockerCause::AwaitsDestination) | None) => {
+                blocker.followers.push(event_id);
+            }
             (None, Some(cause)) => {
                 let followers = Vec::new();
                 blockers.insert(

@@ -1,7 +1,6 @@
 -- Purpose: lists unsent events in their order, so that `status` and `trace` can name an event that holds back later ones.
 -- Locks: none.
--- Index: at most LIMIT entries of `idx_pending`, or `idx_aggregate` for one aggregate.
--- Why: an event that is due :within a short time counts as ready, because short postponements leave no mark.
+-- Index: at most LIMIT entries of `idx_pending`.
 SELECT sampled."event_id" AS event_id,
     @text(sampled."aggregate_id") AS aggregate_id,
 -- ? aggregate_type: @text(sampled."aggregate_type") AS aggregate_type,
@@ -11,19 +10,17 @@ SELECT sampled."event_id" AS event_id,
     sampled.consign_retried AS has_attempts,
     sampled.consign_error AS last_error
 FROM (
-    SELECT
--- ? !by_key: @index_hint(listed, "idx_pending")
+    SELECT @index_hint(listed, "idx_pending")
         "event_id", "aggregate_id", "created_at",
 -- ? aggregate_type: "aggregate_type",
 -- ? sequence: "sequence",
         @printed("available_at") AS consign_due_at,
-        COALESCE("available_at" <= @after(@now, :within) OR @is_wakeable(listed), FALSE) AS consign_ready,
-        COALESCE("attempts" > CASE WHEN "status" = 'NEW' THEN 0 ELSE 1 END, FALSE) AS consign_retried,
+        @is_ready(listed) AS consign_ready,
+        @has_attempts(listed) AS consign_retried,
         @last_error_of(listed) AS consign_error,
         @is_scheduled(listed) AS consign_scheduled
     FROM "outbox_event" AS listed @ignore_order_index
     WHERE "status" IN ('NEW', 'SENDING')
--- ? by_key: AND "aggregate_id" = (SELECT traced."aggregate_id" FROM "outbox_event" AS traced WHERE traced."event_id" = :id LIMIT 1)
     ORDER BY listed."status", listed."available_at", listed."event_id"
     LIMIT :limit
 ) AS sampled

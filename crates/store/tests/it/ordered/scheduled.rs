@@ -41,7 +41,7 @@ async fn a_scheduled_event_is_passed_and_then_waits_for_the_event_in_flight(plac
     for site in [Site::ordered(place, PayloadColumn::Json).await, unindexed] {
         append(&site, "later1 later2 later3 later4 paid later5 shipped").await;
         let outbox = site.outbox().await.ordered(BLOCK);
-        assert!(find_blockers(outbox.outbox(), None, None).await.unwrap().is_empty());
+        assert!(find_blockers(outbox.outbox(), None).await.unwrap().is_empty());
 
         let in_flight = claim(&outbox, 9).await;
         assert_eq!(ids(&in_flight), ["paid", "shipped"]);
@@ -80,7 +80,7 @@ async fn a_table_that_cannot_tell_a_schedule_from_a_backoff_keeps_blocking(place
 
     assert!(claim(&outbox, 9).await.claims.is_empty());
 
-    let [blocker] = find_blockers(outbox.outbox(), None, None).await.unwrap().try_into().unwrap();
+    let [blocker] = find_blockers(outbox.outbox(), None).await.unwrap().try_into().unwrap();
     assert_eq!((blocker.event_id.as_str(), blocker.cause), ("later", BlockerCause::NotDue));
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use consign_conformance::store::settlement::sent;
 use consign_core::relay::{DeadHead, Order};
 use consign_store::SourceOutbox;
-use consign_store::outbox::ordered::blockers::find_blockers;
+use consign_store::outbox::ordered::blockers::{Turn, find_turns};
 
 use super::{HOUR, assert_idle, insert, relay_of, site, states, table};
 use crate::append_only::{end_lease, names, send, settle, take};
@@ -74,8 +74,9 @@ async fn a_scheduled_row_is_named_and_blocks_until_it_is_deleted(place: Place) {
     site.run("UPDATE jobs SET due_at = '2037-01-01' WHERE id = 'a1'").await;
     assert_eq!(send(&relay, 9).await, "b1");
 
-    let found = find_blockers(relay.outbox(), Some(&table()), Some("a2")).await.unwrap();
-    assert_eq!(found[0].event_id, "a1");
+    let order = consign_core::relay::Order::PerAggregate { dead: consign_core::relay::DeadHead::Block };
+    let found = find_turns(relay.outbox(), Some(&table()), order, &["a2"]).await.unwrap();
+    assert!(matches!(&found["a2"], Turn::Behind { event_id, .. } if event_id == "a1"), "{found:?}");
 
     site.run("DELETE FROM jobs WHERE id = 'a1'").await;
     assert_eq!(send(&relay, 9).await, "a2");
