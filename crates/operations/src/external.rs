@@ -119,9 +119,12 @@ impl<'c> DeadQueue<'c> {
         !self.config.destinations[&self.consumer.source].keeps_returned_messages(self.name)
     }
 
-    /// Returns the command that moves the messages back.
+    /// Returns the command that moves the messages back, and requeues no other dead letter.
     pub fn requeue_command(&self) -> String {
-        format!("consign dead requeue {}", shell_option("--consumer", self.consumer.consumer.name()))
+        format!(
+            "consign dead requeue {} --from-queue",
+            shell_option("--consumer", self.consumer.consumer.name())
+        )
     }
 
     /// Moves up to `limit` messages back to the consumer's queue, and adds their number to `moved`, also if it fails.

@@ -244,7 +244,7 @@ impl PushConsumer {
         let Receiver { name, consumer, .. } = &self.receiver;
         let destination = consumer.push_to().map(ToString::to_string).unwrap_or_default();
         let replay = format!("consign replay {}", shell_option("--destination", &destination));
-        let requeue = format!("consign dead requeue {}", shell_option("--consumer", name));
+        let list = format!("consign dead list {}", shell_option("--consumer", name));
         let notes = self.skipped.0.iter().map(|(obstacle, &pushes)| {
             let why = match obstacle {
                 Obstacle::OtherService => format!(
@@ -253,7 +253,7 @@ impl PushConsumer {
                 Obstacle::WouldRepeatEffect => {
                     format!("destination {destination} may no longer recognize their ids, and would execute them again")
                 }
-                Obstacle::Dead => format!("their pushes are dead letters; run `{requeue}`"),
+                Obstacle::Dead => format!("their pushes are dead letters; find them with `{list}`, and requeue them"),
                 Obstacle::Discarded => "an operator discarded their pushes".into(),
                 Obstacle::RowGone => format!(
                     "the rows of their pushes were deleted or have numbers as ids; run `{replay}`, or delete \

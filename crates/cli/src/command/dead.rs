@@ -77,6 +77,9 @@ enum DeadAction {
         /// the call had no effect. Requires explicit ids.
         #[arg(long, requires = "ids", conflicts_with = "all")]
         new_effect: bool,
+        /// Move only the messages in the dead-letter queue of --consumer, and leave the dead letters in the database.
+        #[arg(long, requires = "consumer", conflicts_with_all = ["new_effect", "ids", "side", "destination", "letter_type", "reason", "older_than"])]
+        from_queue: bool,
     },
     /// Record that the provider executed or declined an in-doubt HTTP call, and send its follow-up event.
     Resolve(resolve::Arguments),
@@ -138,7 +141,10 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     match arguments.action {
         DeadAction::List { filters, limit, json } => list(&config, &filters, limit, Form::of(json)).await,
         DeadAction::Show { id, json } => show(&config, &id, Form::of(json)).await,
-        DeadAction::Requeue { selection, new_effect } => {
+        DeadAction::Requeue { selection, from_queue: true, .. } => {
+            queue::requeue_only(&config, &selection).await
+        }
+        DeadAction::Requeue { selection, new_effect, .. } => {
             decide(&config, if new_effect { Verb::Renew } else { Verb::Requeue }, selection).await
         }
         DeadAction::Resolve(arguments) => resolve::run(&config, arguments).await,

@@ -547,12 +547,12 @@ pub fn describe_overdue(receiver: &Receiver) -> String {
     with_dead_letters("the message is overdue: a worker or a retry queue may still hold it", receiver)
 }
 
-/// Adds the place of the consumer's dead letters in the broker.
+/// Adds the place of the consumer's dead letters in the broker. No command can select one message there.
 fn with_dead_letters(text: &str, receiver: &Receiver) -> String {
     if let Some(route) = &receiver.consumer.dead_letter {
         format!("{text}; it may be among the dead letters published with the key {:?}", route.key)
     } else if let Some(queue) = DeadQueue::of(&receiver.config, &receiver.consumer) {
-        format!("{text}; if it is in {}, run `{}`", queue.name, queue.requeue_command())
+        format!("{text}; it may be in the dead-letter queue {}", queue.name)
     } else {
         text.into()
     }

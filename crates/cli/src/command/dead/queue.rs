@@ -2,8 +2,11 @@
 //!
 //! A queue is counted, not listed: reading a message counts as a delivery, and may make the broker drop it.
 
+use consign_config::Config;
+use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_core::finding::counted;
 use consign_operations::dead::Decider;
+use consign_operations::dead::listing::named_dead_queue;
 use consign_operations::external::DeadQueue;
 use consign_operations::lookup_errors::is_failed_query;
 use consign_operations::output::{self, Exit, Table};
@@ -70,6 +73,18 @@ pub async fn is_selected(
     };
     output::print_note(format_args!("the messages in queue {:?} stay there, because {why}", queue.name));
     Ok(false)
+}
+
+/// Handles `--from-queue`.
+pub async fn requeue_only(config: &Config, selection: &LetterSelection) -> anyhow::Result<Exit> {
+    let Some(queue) = named_dead_queue(&selection.filters, config) else {
+        output::print_error(
+            "the config shows no dead-letter queue for this consumer: check its name, or remove --from-queue",
+        );
+        return Ok(Exit::Usage);
+    };
+    let store = open_store_for_outboxes(config).await?;
+    requeue(&Decider { store: &store, config, audit: selection.actor.audit() }, queue, selection).await
 }
 
 /// Moves the messages of a dead-letter queue back to the consumer's queue, or only counts them.

@@ -206,7 +206,7 @@ async fn a_retry_queue_is_not_a_dead_letter_queue() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
-async fn dead_letters_in_the_database_are_selected_before_the_queue() {
+async fn dead_letters_in_the_database_come_first_unless_the_printed_command_names_the_queue() {
     let external = External::set_up("delivery_limit = -1").await;
     external.deployment.run(
             "INSERT INTO consign_dead_delivery (consumer_name, content_digest, source, reason, payload_bytes, count, \
@@ -216,6 +216,14 @@ async fn dead_letters_in_the_database_are_selected_before_the_queue() {
     let planned = run_command(&[&REQUEUE[..], &["--dry-run"]].concat(), &external.deployment.config);
 
     planned.assert_stderr(0, &["1 dead letter would be requeued", "in the database come first"]);
+
+    external.dead_letter_one().await;
+    let problem = until_listed(&external.deployment.config, "queue-has-dead-letters").await;
+    let printed: Vec<&str> = problem["command"].as_str().unwrap().split(' ').skip(1).collect();
+    run_command(&printed, &external.deployment.config)
+        .assert_stderr(0, &["requeued 1 dead letter from queue"]);
+    let unresolved = "SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL";
+    assert_eq!(external.deployment.number(unresolved).await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -445,10 +445,8 @@ async fn a_replay_reaches_the_handler_or_names_the_skipped_pushes(database: Data
     deployment.until_sent(WAIT_LIMIT, 4 + 2).await;
 
     assert_eq!([&plan["events"], &plan["pushes"], &plan["pushes_skipped"]], [3, 1, 2], "{plan}");
-    output.assert_stderr(
-        0,
-        &["replayed: 1", "`consign dead requeue --consumer billing`", "delete their markers"],
-    );
+    output
+        .assert_stderr(0, &["replayed: 1", "`consign dead list --consumer billing`", "delete their markers"]);
     let push_id =
         |head: &str| head.lines().find(|line| line.starts_with("idempotency-key")).unwrap().to_owned();
     let first = before.iter().find(|exchange| exchange.1 == br#"["refund"]"#).unwrap();

@@ -83,7 +83,7 @@ impl VerificationReport {
         {
             if let Some(since) = self.missing_since.filter(|_| lost > 0) {
                 let text = format!("{lost} {class}, sent after {} and not applied", printed_time(since));
-                add(kind, text, Some(Self::repair_command()));
+                add(kind, text, Some(&self.repair_command()));
             }
         }
         if let Some(since) = self.late_since() {
@@ -207,6 +207,20 @@ mod tests {
         };
 
         assert_eq!(report.problems()[0].command.as_deref(), Some("consign topology apply --config p.toml"));
+    }
+
+    #[test]
+    fn a_loss_is_repaired_only_for_its_own_consumer() {
+        let report = VerificationReport {
+            consumer: "mail:pushed".into(),
+            missing: 1,
+            missing_since: Some(Duration::ZERO),
+            ..VerificationReport::default()
+        };
+
+        let command = report.problems().remove(0).command;
+
+        assert_eq!(command.as_deref(), Some("consign reconcile --reported --repair --check mail"));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use consign_config::Config;
 use consign_core::ports::StoreError;
-use consign_core::printed::printed_time;
+use consign_core::printed::{printed_time, shell_option};
 use consign_core::verification::Summary;
 use consign_store::Database;
 use serde::{Serialize, Serializer};
@@ -262,9 +262,10 @@ impl VerificationReport {
         ])
     }
 
-    /// Returns the command that lists the missing and overdue events, and plans their repair.
-    pub const fn repair_command() -> &'static str {
-        "consign reconcile --reported --repair"
+    /// Returns the command that lists this consumer's missing and overdue events, and plans their repair.
+    pub fn repair_command(&self) -> String {
+        let check = self.consumer.strip_suffix(":pushed").unwrap_or(&self.consumer);
+        format!("consign reconcile --reported --repair {}", shell_option("--check", check))
     }
 
     /// Warns of newly lost or dropped events. Otherwise logs only the first result and its changes.
@@ -363,7 +364,7 @@ impl fmt::Display for VerificationReport {
         let mut parts = Vec::new();
         if let Some(since) = self.missing_since {
             parts.push(format!("{}, sent after {}", self.lost_counts().join(" and "), printed_time(since)));
-            parts.push(format!("run `{}`", Self::repair_command()));
+            parts.push(format!("run `{}`", self.repair_command()));
         }
         let period = self.verified_from.zip(self.verified_until);
         if let Some((from, until)) = period.filter(|(from, until)| from < until && self.is_clean()) {
