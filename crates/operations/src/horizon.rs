@@ -26,9 +26,7 @@ pub fn refusal(config: &Config, oldest: &str) -> String {
 }
 
 /// Fails if an event of this age may not be sent again.
-///
-/// `horizon` can be shorter than that of `config`, because a repair also respects other services' consumers.
-pub(crate) fn check_age(config: &Config, horizon: Duration, age: Option<Duration>) -> anyhow::Result<()> {
+fn check_age(config: &Config, horizon: Duration, age: Option<Duration>) -> anyhow::Result<()> {
     ensure!(
         age.is_some_and(|age| age <= horizon),
         "{}; check whether its consumers have applied it, and use `consign replay --force` if not",

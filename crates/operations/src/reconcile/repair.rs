@@ -3,8 +3,8 @@
 //! business data.
 //!
 //! 1. [`Reconciler::plan`] lists the possible repairs, the *plan*.
-//! 2. `review` holds back the events that could do harm, such as those that would arrive out of order (`order`) or
-//!    that an earlier repair has sent (`journal`).
+//! 2. `review` holds back the events that could do harm, such as those that would arrive out of order (`order`),
+//!    that an earlier repair has sent (`journal`), or whose records may have been purged (`age`).
 //! 3. [`refusal`] asks for `--force` if a check has implausibly many discrepancies.
 //! 4. [`Reconciler::repair`] sends the other lost events (`resend`), and appends the missing ones.
 
@@ -25,6 +25,7 @@ use super::records::Recipient;
 use super::{Check, Reconciler, declared};
 use crate::places::Sender;
 
+mod age;
 mod journal;
 pub(crate) mod order;
 mod resend;
@@ -205,7 +206,7 @@ impl Reconciler<'_> {
         results
     }
 
-    /// Returns the maximum age of an event that may be sent again. A replay reaches every consumer, so the
+    /// Returns the age up to which every record of an event must still exist. A replay reaches every consumer, so the
     /// shortest `replay_horizon` applies.
     fn horizon(&self) -> Duration {
         let horizons = self.places.receivers.iter().map(|receiver| receiver.config.inbox.replay_horizon);

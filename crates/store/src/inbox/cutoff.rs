@@ -81,6 +81,15 @@ async fn select(session: &mut Session<'_>, consumer: &str) -> Result<Option<Dura
     }
 }
 
+/// Returns the consumer's cut-off, for a repair. Unlike a consumer's own read, this fails without the privilege.
+pub async fn recorded_cutoff(database: &Database, consumer: &str) -> Result<Option<Duration>, StoreError> {
+    let select = query(&Sql::own(database.dialect(), CUTOFF_SELECT)).set("consumer", consumer);
+    match database.list(select, |row| row.get::<Option<i64>>(0)).await {
+        Err(error) if is_missing(&error) => Ok(None),
+        found => Ok(found?.pop().flatten().map(|micros| Duration::from_micros(count(micros)))),
+    }
+}
+
 /// Records the cut-off for these consumers, then waits until it is safe to delete their markers.
 pub(super) async fn announce_cutoff(
     database: &Database,

@@ -174,6 +174,7 @@ async fn rows_and_balances_are_compared_and_a_row_gets_its_event_once(deployment
 async fn a_lost_event_is_replayed_unless_it_is_queued_or_too_old(deployment: Deployment) {
     const UNSENT: &str = "SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT'";
     deployment.append_config(&format!("{WORK}grace_seconds = 0"));
+    super::cutoffs::purge(&deployment, "points-award").await;
     deployment.insert_history(300).await;
     deployment
         .run(
@@ -182,11 +183,11 @@ async fn a_lost_event_is_replayed_unless_it_is_queued_or_too_old(deployment: Dep
         )
         .await;
 
-    let made = reconcile(&deployment, "--repair --yes --allow other-readers", 1);
+    let made = reconcile(&deployment, "--repair --yes --allow other-readers", 3);
 
     assert_eq!(
         lines(&made["repairs"], &["action", "result", "event_id"]),
-        ["replay done e-1", "replay failed -"]
+        ["replay done e-1", "replay held -"]
     );
     assert!(lines(&made["repairs"], &["error"])[1].contains("replay_horizon_days"), "{made}");
     let _relay = Child::start("relay", &deployment.config, &[]);

@@ -180,3 +180,32 @@ async fn a_pause_or_another_repair_stops_a_repair_which_can_be_run_again() {
     let client = RabbitMqClient::open(deployment.broker).await;
     assert_eq!(client.take_all(&deployment.queue_name("audit")).await.len(), 2);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_loss_is_repaired_if_every_reader_has_markers_that_no_purge_has_reached() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    super::cutoffs::purge(&deployment, "points-award").await;
+    lose(&deployment, 3, "event_id <> 'e-1'").await;
+    // The horizon is 7 days, and the purge has reached the events that are older than 30.
+    for (event, days) in [("e-2", 20), ("e-3", 40)] {
+        let time = format!("datetime('now', '-{days} days')");
+        let update = format!(
+            "UPDATE outbox_event SET created_at = {time}, available_at = {time} WHERE event_id = '{event}'"
+        );
+        deployment.run(&update).await;
+    }
+
+    // The config does not show how the reader of the audit queue deduplicates.
+    assert_eq!(
+        repair(&deployment, "--allow other-readers"),
+        ["order:2:paid held too-old", "order:3:paid held too-old"]
+    );
+
+    deployment.copy_parsed_config("consign.toml", |config| {
+        let queues = config["destination"]["main"]["queue"].as_array_mut().unwrap();
+        queues.retain(|queue| queue["name"].as_str() != Some("audit"));
+    });
+    assert_eq!(repair(&deployment, "--yes"), ["order:2:paid done -", "order:3:paid held too-old"]);
+    deliver(&deployment, 2).await;
+    assert_eq!(deployment.points(7).await, 20);
+}

@@ -26,10 +26,10 @@ use tokio::time::{Instant, sleep};
 use super::order::{AggregateKey, aggregate_of};
 use super::review::Hold;
 use super::{Lost, LostGroup, Repair, audit_of, groups, journal};
+use crate::effects;
 use crate::places::{Sender, outbox_header};
 use crate::reconcile::Reconciler;
 use crate::reconcile::records::{EVENTS_MAX, Records};
-use crate::{effects, horizon};
 
 /// The subject in `consign_process` whose lease holder may send. Two concurrent runs would both find no earlier copy.
 const LEASE_SUBJECT: &str = "repair";
@@ -223,8 +223,7 @@ impl Resender<'_> {
                 Some((row, _)) => match (row.problem, withheld.get(&id)) {
                     (Some(problem), _) => Err(anyhow!("the event cannot be published: {problem}")),
                     (None, Some(why)) => Err(anyhow!("the HTTP call {why}")),
-                    (None, None) => horizon::check_age(config, self.run.horizon(), row.walked.age)
-                        .map(|()| row.walked.event),
+                    (None, None) => Ok(row.walked.event),
                 },
             };
             match checked {

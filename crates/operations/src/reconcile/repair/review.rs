@@ -5,7 +5,8 @@
 //! order:
 //!
 //! 1. whether an earlier repair has sent the event ([`journal`]);
-//! 2. whether the consumer has or may have applied it, and whether other queues would get it too;
+//! 2. whether the consumer has or may have applied it, whether other queues would get it too, and whether it is too
+//!    old ([`super::age`]);
 //! 3. whether it would arrive after a later event of its aggregate ([`super::order`]);
 //! 4. whether it would also reach a consumer for which it is held back;
 //! 5. whether its outbox belongs to another service.
@@ -20,6 +21,7 @@ use consign_store::outbox::maintenance::resend::read_sequences;
 use consign_store::walk::{Position, WalkedEvent};
 use tokio::time::Instant;
 
+use super::age::AgeCheck;
 use super::order::{EventRank, LaterEvents};
 use super::{LostGroup, Repair, SCAN_ROWS, groups, journal};
 use crate::changes::crossing::ConsumerChanges;
@@ -71,6 +73,8 @@ pub enum Hold {
     VerifiedBefore,
     AppliedTable,
     BeforeRecords,
+    /// A reader may have deleted its record of the event.
+    TooOld,
     /// Nothing else holds the event back, but another service's outbox is never written.
     OtherService {
         owner: Owner,
@@ -108,6 +112,7 @@ impl Hold {
             Self::VerifiedBefore => "verified-before",
             Self::AppliedTable => "applied-table",
             Self::BeforeRecords => "before-records",
+            Self::TooOld => "too-old",
             Self::OtherService { .. } => "other-service",
         }
     }
@@ -137,7 +142,8 @@ impl Hold {
             | Self::ConsumerChange { .. }
             | Self::VerifiedBefore
             | Self::AppliedTable
-            | Self::BeforeRecords => true,
+            | Self::BeforeRecords
+            | Self::TooOld => true,
             Self::OutOfOrder { .. } | Self::OtherReaders { .. } | Self::OtherService { .. } => false,
         }
     }
@@ -154,6 +160,12 @@ impl fmt::Display for Hold {
             Self::Recorded => {
                 return formatter
                     .write_str("a consumer has a record of this event, possibly under another key");
+            }
+            Self::TooOld => {
+                return formatter.write_str(
+                    "the event is older than replay_horizon_days or has no timestamp, and a reader may have deleted its \
+                     record; check whether its consumers have applied it, and use `consign replay --force` if not",
+                );
             }
             Self::OtherService { owner, outbox, event_id } => {
                 let command = replay_command(owner, outbox, &[event_id.as_str()]);
@@ -296,6 +308,7 @@ async fn review_group<'r>(
         let events: Vec<&Event> = rows.iter().map(|row| &row.walked.event).collect();
         let found = records.look_up_with_receipts(from, &events).await?;
         let moves = changes.handler_moves.find(&from.config, &from.outbox.name, &outbox, &events).await?;
+        let mut ages = AgeCheck::new(run);
 
         for (row, found) in rows.iter().zip(found) {
             let event = &row.walked.event;
@@ -318,6 +331,9 @@ async fn review_group<'r>(
                 review.hold.get_or_insert(doubt);
             } else if review.has_other_readers && !allowed.contains(&Risk::OtherReaders) {
                 review.hold.get_or_insert(Hold::OtherReaders { names: Vec::from_iter(readers).join(", ") });
+            } else if from.neighbour.is_none() && ages.is_too_old(group, &row.walked, &readers).await? {
+                // Another service's `consign replay` checks the age itself.
+                review.hold.get_or_insert(Hold::TooOld);
             }
 
             message_ids.entry(to.comparable_id(&to.message_id(from, event))).or_default().push(lost.index);
