@@ -146,6 +146,19 @@ pub async fn withheld(
     Ok(ids.iter().filter_map(|id| Some((id.clone(), why(id)?))).collect())
 }
 
+/// Returns those of `ids` whose call is in doubt, and which no relay sends again without an operator's decision.
+pub async fn undecided(config: &Config, outbox: &Outbox, ids: &[EventId]) -> anyhow::Result<Vec<EventId>> {
+    if !config.has_effects() {
+        return Ok(Vec::new());
+    }
+    let records = outbox.effects(ids).await?;
+    let is_undecided = |id: &&EventId| {
+        let record = records.doubts.get(id.as_str()).filter(|_| records.done(id.as_str()).is_none());
+        record.is_some_and(|record| operator_action(config, record).is_some())
+    };
+    Ok(ids.iter().filter(is_undecided).cloned().collect())
+}
+
 /// Checks a provider's reference that an operator has entered.
 pub fn reference(text: &str) -> anyhow::Result<String> {
     ensure!((1..=255).contains(&text.len()), "for the provider's reference, use 1 to 255 bytes");

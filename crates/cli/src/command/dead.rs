@@ -2,7 +2,7 @@
 //!
 //! A [`Letter`] is a DEAD event in an outbox, or a message that a consumer has given up on. This file lists and
 //! shows them, and checks the selection of a requeue or discard. `decision` then makes those changes in batches.
-//! `queue` handles dead letters that are in a broker's queue, and `resolve` in-doubt HTTP calls.
+//! `queue` handles dead letters that are in a broker's queue, and `resolve` and `in_doubt` HTTP calls that are in doubt.
 
 use anyhow::Context;
 use consign_config::parts::store::connect::open_store_for_outboxes;
@@ -20,6 +20,7 @@ use crate::actor::ActorArguments;
 use crate::pace::{BatchPace, Rate, parse_rate};
 
 mod decision;
+mod in_doubt;
 mod queue;
 mod resolve;
 
@@ -74,11 +75,14 @@ enum DeadAction {
         #[command(flatten)]
         selection: LetterSelection,
         /// Send an in-doubt HTTP call again with a new idempotency key, after the provider has confirmed that
-        /// the call had no effect. Requires explicit ids.
-        #[arg(long, requires = "ids", conflicts_with = "all")]
+        /// the call had no effect. With filters or --all, selects only such calls, and prints their number.
+        #[arg(long)]
         new_effect: bool,
+        /// Confirm the number of calls that --new-effect has printed. If it has changed, no call is sent.
+        #[arg(long, value_name = "N", requires = "new_effect", conflicts_with_all = ["ids", "dry_run"])]
+        count: Option<usize>,
         /// Move only the messages in the dead-letter queue of --consumer, and leave the dead letters in the database.
-        #[arg(long, requires = "consumer", conflicts_with_all = ["new_effect", "ids", "side", "destination", "letter_type", "reason", "older_than"])]
+        #[arg(long, requires = "consumer", conflicts_with_all = ["new_effect", "count", "ids", "side", "destination", "letter_type", "reason", "older_than"])]
         from_queue: bool,
     },
     /// Record that the provider executed or declined an in-doubt HTTP call, and send its follow-up event.
@@ -143,6 +147,9 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
         DeadAction::Show { id, json } => show(&config, &id, Form::of(json)).await,
         DeadAction::Requeue { selection, from_queue: true, .. } => {
             queue::requeue_only(&config, &selection).await
+        }
+        DeadAction::Requeue { selection, new_effect: true, count, .. } if selection.ids.is_empty() => {
+            Box::pin(in_doubt::renew(&config, selection, count)).await
         }
         DeadAction::Requeue { selection, new_effect, .. } => {
             decide(&config, if new_effect { Verb::Renew } else { Verb::Requeue }, selection).await

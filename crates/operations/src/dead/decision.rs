@@ -334,7 +334,8 @@ pub fn batches(ids: &[LetterId], size: usize) -> impl Iterator<Item = &[LetterId
     ids.chunk_by(together).flat_map(move |run| run.chunks(size))
 }
 
-fn event_id(id: &LetterId) -> Option<EventId> {
+/// Returns `None` for a delivery.
+pub fn event_id(id: &LetterId) -> Option<EventId> {
     match id {
         LetterId::Event { event_id, .. } => Some(EventId::stored(event_id.as_str())),
         LetterId::Delivery(_) => None,

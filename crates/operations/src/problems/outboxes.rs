@@ -33,7 +33,8 @@ pub(super) fn list(
             .map(|it| it.with_symptom(Symptom::WaitingEvents, routed_destinations(config)));
         // No relay can work in a read-only database, so the advice to start one would mislead.
         problems.extend(absent.or(late).filter(|_| !counts.is_read_only));
-        problems.extend(dead_events(&row.name, counts));
+        let has_doubts = status.effects.iter().any(|calls| calls.outbox == row.name && calls.in_doubt > 0);
+        problems.extend(dead_events(&row.name, counts, has_doubts));
     }
 
     // Here, `paused` means that the circuit breaker is open, and not that an operator has paused the route.
@@ -149,13 +150,21 @@ fn late_events(status: &OutboxesStatus, outbox: &str, counts: &OutboxCounts) -> 
     })
 }
 
-fn dead_events(outbox: &str, counts: &OutboxCounts) -> Option<RuntimeProblem> {
+/// `has_doubts` says whether the outbox has HTTP calls in doubt, whose plain requeue may be refused.
+fn dead_events(outbox: &str, counts: &OutboxCounts, has_doubts: bool) -> Option<RuntimeProblem> {
     let dead = counts.dead.filter(|dead| *dead > 0)?;
+    let first = if has_doubts {
+        "decide the HTTP calls in doubt as `consign calls list` says; of the others, "
+    } else {
+        ""
+    };
     let problem =
         RuntimeProblem::warning("events-dead", Subject::Outbox(outbox.into()), counted(dead, "dead event"))
             .with_count(dead)
             .with_cause(counts.dead_cause.clone())
-            .with_fix("requeue each with `consign dead requeue ID` once its cause is fixed, or discard it")
+            .with_fix(format!(
+                "{first}requeue each with `consign dead requeue ID` once its cause is fixed, or discard it"
+            ))
             .with_command(format!("consign dead list {}", shell_option("--outbox", outbox)));
     Some(problem)
 }
@@ -219,9 +228,12 @@ fn open_calls(calls: &OpenCalls) -> Vec<RuntimeProblem> {
     });
     let in_doubt = (calls.in_doubt > 0).then(|| {
         let text = format!("{} in doubt", counted(calls.in_doubt, "HTTP call"));
-        RuntimeProblem::warning("calls-in-doubt", subject(), text).with_count(calls.in_doubt).with_fix(
-            "no response has confirmed the request; if this lasts, ask the provider whether it was executed",
-        )
+        RuntimeProblem::warning("calls-in-doubt", subject(), text).with_count(calls.in_doubt).with_fix(format!(
+            "no response has confirmed the request; if this lasts, ask the provider whether it was executed; if it has \
+             executed none of the dead ones, `consign dead requeue {} {} --new-effect` counts them, and says how to send them again",
+            shell_option("--outbox", &calls.outbox),
+            shell_option("--destination", &calls.destination),
+        ))
     });
     doubled
         .into_iter()

@@ -18,6 +18,7 @@ on_both! {
     an_in_doubt_call_can_be_recorded_as_declined;
     full:
     an_in_doubt_call_is_looked_up_or_left_to_an_operator
+    only_in_doubt_calls_are_sent_again_in_bulk_and_only_with_their_count
     a_call_executed_twice_is_detected_and_reported
     no_kill_around_a_request_charges_twice
     a_reused_id_is_dead_lettered_and_sent_on_request
@@ -131,6 +132,36 @@ async fn a_provider_with_idempotency_keys_charges_once_under_every_fault(deploym
         .await;
     drain(relay).await;
     assert_eq!([21, 22].map(|order| stub.requests(order).0), [1, 0]);
+}
+
+async fn only_in_doubt_calls_are_sent_again_in_bulk_and_only_with_their_count(deployment: Deployment) {
+    let stub = provider(&deployment).await;
+    let config = &deployment.config;
+    let relay = Child::start("run", config, &[]);
+    for (order, quirk) in [(1, "decline"), (2, "drop"), (3, "drop")] {
+        let payload = json!({ "order": order, "quirks": [quirk] }).to_string();
+        deployment.insert_event_of(order, &format!("e-{order}"), "blind", &payload).await;
+    }
+    assert_eq!(dead(&deployment).await, ["e-1", "e-2", "e-3"]);
+    let problem = until_listed(config, "calls-in-doubt").await;
+    let printed = problem["fix"].as_str().unwrap().split('`').nth(1).unwrap();
+    let run = |flags: &str| {
+        let arguments: Vec<&str> = printed.split(' ').skip(1).chain(flags.split_whitespace()).collect();
+        run_command(&arguments, config)
+    };
+
+    run("").assert_stderr(0, &["2 in-doubt HTTP calls", "--count 2"]);
+    for unconfirmed in ["--all --yes", "--count 3"] {
+        run(unconfirmed).assert_stderr(2, &["--count 2"]);
+    }
+    assert_eq!(deployment.count_status("DEAD").await, 3);
+
+    run("--count 2").assert_stderr(0, &["requeued 2"]);
+
+    assert_eq!(dead(&deployment).await, ["e-1"]);
+    drain(relay).await;
+    assert_eq!(charged(&stub).await, [2, 3]);
+    assert_eq!(stub.requests(1).0, 1);
 }
 
 async fn an_in_doubt_call_is_looked_up_or_left_to_an_operator(deployment: Deployment) {
