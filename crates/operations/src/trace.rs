@@ -153,8 +153,9 @@ impl Tracer<'_> {
         }
 
         let (Ok(event), Some(route)) = (&traced.event, &route) else { return };
+        let is_discarded = traced.status == "DISCARDED";
         // Report a missing route, unless a stored error has already named it.
-        if let (Err(no_route), BrokerCopies::None, true) = (route, copies, config.produces())
+        if let (Err(no_route), BrokerCopies::None, true) = (route, copies, config.produces() && !is_discarded)
             && !lines.mention(&no_route.to_string())
         {
             lines.fact((Handoff::Broker, destination), Evidence::Missing, None, no_route.to_string());
@@ -177,7 +178,8 @@ impl Tracer<'_> {
         let mut consumer_traces = Vec::new();
         for receiver in &self.places.receivers {
             let is_old = traced.age >= markers_kept(&receiver.config);
-            let journey = Journey { event_id, copies, is_old, age: found.age(), contents: self.contents };
+            let journey =
+                Journey { event_id, copies, is_discarded, is_old, age: found.age(), contents: self.contents };
             match reach::reaches_consumer(config, &sender.outbox.name, event, receiver) {
                 Reach::Misses => {}
                 reach => {
@@ -198,8 +200,7 @@ impl Tracer<'_> {
         if let (Ok(route), BrokerCopies::Out | BrokerCopies::Perhaps) = (route, copies) {
             self.report_unconsumed_queues(config, &mut lines, event, route);
             if effects.is_empty() {
-                let why = "no consumer in this config receives the event";
-                lines.unknown((Handoff::Effect, route.destination.as_str()), Reason::Undeclared, why);
+                report_no_consumer(&mut lines, config, event, route);
             }
         }
         self.report_unreadable_configs(&mut lines);
@@ -272,6 +273,18 @@ impl Tracer<'_> {
                 lines.failure((Handoff::Effect, name), failure);
             }
         }
+    }
+}
+
+/// Reports a published event that no known consumer receives.
+fn report_no_consumer(lines: &mut TraceLines<'_>, config: &Config, event: &Event, route: &Route) {
+    let here = (Handoff::Effect, route.destination.as_str());
+    if config.routes.needs_subscriber(event) || !reach::queues(config, route, reach::tag_of(event)).is_empty()
+    {
+        lines.unknown(here, Reason::Undeclared, "no consumer in this config receives the event");
+    } else {
+        let text = "no queue in this config subscribes to the event, and its route needs no subscriber";
+        lines.fact(here, Evidence::Inferred, None, text);
     }
 }
 

@@ -34,6 +34,8 @@ const DEAD_DELIVERY: RecordKind = ("consign dead show delivery:", LinkTarget::De
 pub struct Journey<'a> {
     pub event_id: &'a str,
     pub copies: BrokerCopies,
+    /// Whether the event was cancelled or discarded, so that no relay sends it any more.
+    pub is_discarded: bool,
     /// The event is old enough for its markers to have been purged.
     pub is_old: bool,
     /// `None` if the row does not show when the event was written.
@@ -157,6 +159,9 @@ pub fn effect(
                 "skipped, because a newer version of the aggregate was already applied"
             };
             lines.fact(stage, Evidence::Recorded, None, text);
+        }
+        ConsumerState::Nowhere if journey.copies == BrokerCopies::None && journey.is_discarded => {
+            lines.fact(stage, Evidence::Recorded, None, "not received, because the event was never sent");
         }
         ConsumerState::Nowhere if journey.copies == BrokerCopies::None => {
             lines.fact(stage, Evidence::Missing, None, "not received, because the event has not been sent");

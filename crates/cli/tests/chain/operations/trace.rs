@@ -291,6 +291,28 @@ async fn ids_match_exactly_and_aggregates_show_their_newest_events(deployment: D
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_discarded_event_and_one_that_needs_no_subscriber_are_finished() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.insert_payment("cancelled", 1, 7, 100).await;
+    run_command(&["dead", "discard", "outbox:cancelled"], &deployment.config).assert_success();
+    deployment.insert_event("unwanted", "OrderViewed", "{}").await;
+    deployment.run("UPDATE outbox_event SET status = 'SENT' WHERE event_id = 'unwanted'").await;
+    let with_route = |subscribers: &str| {
+        let route = format!(
+            "[[route]]\nevent_type = 'OrderViewed'\ndestination = 'main'\nsubscribers = '{subscribers}'\n"
+        );
+        let config =
+            deployment.copy_config("routed.toml", |text| route + &text.replace("[\"*\"]", "[\"OrderPaid\"]"));
+        Traced::new(&run_trace(&["unwanted"], &config))
+    };
+
+    trace(&deployment, &["cancelled"])
+        .assert_facts(0, &["intent recorded", "broker recorded", "effect recorded"]);
+    with_route("optional").assert_facts(0, &["intent recorded", "broker inferred", "effect inferred"]);
+    with_route("required").assert_facts(3, &["intent recorded", "broker inferred", "effect unknown"]);
+}
+
 /// Inserts one event and runs a relay, without consumers, until the event is SENT.
 async fn sent(deployment: &Deployment, config: &Path) {
     deployment.insert_event("e-1", "OrderPaid", "{\"orderId\":1,\"userId\":7,\"amount\":10}").await;

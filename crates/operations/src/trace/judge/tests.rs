@@ -137,6 +137,7 @@ fn addressee(operation: &Result<Operation, String>) -> Addressee<'_> {
 }
 
 const SENT: Journey<'_> = Journey {
+    is_discarded: false,
     event_id: "e-1",
     copies: BrokerCopies::Out,
     is_old: false,
