@@ -57,8 +57,8 @@ pub async fn check(
     Ok(outcome)
 }
 
-/// Returns the scan of the pushes in the outbox with this index. An accepted push is `Excused`, a recent one `Undecided`,
-/// and any other `Due`.
+/// Returns the scan of the pushes in the outbox with this index. A push that is accepted, or scheduled for later, is
+/// `Excused`. One that has only just become due is `Undecided`, and any other `Due`.
 fn segment(
     run: &Reconciler<'_>,
     outbox_index: usize,
@@ -67,13 +67,15 @@ fn segment(
     let sender = &run.places.senders[outbox_index];
     let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
     let window = AgeWindow { grace: run.options.grace, kept: None };
-    let entry = move |OutboxRow { walked, .. }| {
+    let entry = move |OutboxRow { walked, delay, .. }| {
         let event = walked.event;
+        let is_scheduled = walked.age.is_some_and(|age| age < delay);
+        let since_due = walked.age.map(|age| age.saturating_sub(delay));
         is_push(&event).then(|| KeyEntry {
             key: key::plain(event.business_key.unwrap_or_else(|| event.id.to_string())),
             parts: Vec::new(),
             value: Ok(Cell::Null),
-            weight: if walked.is_sent { Weight::Excused } else { window.weigh(walked.age) },
+            weight: if walked.is_sent || is_scheduled { Weight::Excused } else { window.weigh(since_due) },
             origin: Origin::Event(outbox_index, event.id.to_string()),
         })
     };

@@ -75,6 +75,8 @@ pub struct WalkedEvent {
 pub struct OutboxRow {
     /// The event, as far as the row can be read. Headers that cannot be parsed are left out.
     pub walked: WalkedEvent,
+    /// The time from its creation until it is first due. It is zero if the table does not show that.
+    pub delay: Duration,
     /// Why no relay can publish the row.
     pub problem: Option<String>,
     /// The columns that are not UTF-8. The event has replacement characters in them.

@@ -296,3 +296,19 @@ async fn a_hundred_thousand_discrepancies_are_counted_and_nothing_is_repaired_wi
     reconcile(&deployment, "--repair --yes --allow other-readers --force", 3);
     assert_eq!(deployment.number(REPLAYED).await, 150);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scheduled_push_is_missing_only_once_it_has_been_due_for_the_grace_period() {
+    let handler = super::pushes::Handler::start().await;
+    let deployment = super::direct_pushes::pushing(&handler, WORK);
+    for (event, due) in [("later", "+1 day"), ("just-due", "-1 second"), ("overdue", "-1 day")] {
+        deployment.insert_event(event, "Sold", "{}").await;
+        let times = format!("created_at = {{long_ago}}, available_at = datetime('now', '{due}')");
+        deployment.run(&format!("UPDATE outbox_event SET {times} WHERE event_id = '{event}'")).await;
+    }
+
+    for (grace, missing) in [("0s", &["just-due", "overdue"][..]), ("1h", &["overdue"])] {
+        let checked = reconcile(&deployment, &format!("--check billing --grace {grace}"), 3);
+        assert_eq!(lines(&checked["checks"][0]["discrepancies"], &["event_id"]), missing);
+    }
+}

@@ -150,12 +150,15 @@ pub(super) fn decode_outbox_row(row: &Row, prepared: &Prepared) -> Result<Outbox
         Ok(event) => (event, None),
         Err(problem) => (salvage_event(stored, &mut non_utf8_columns), Some(problem)),
     };
-    if prepared.optional.delay {
-        set_due_time(&mut event, Duration::from_micros(count(row.get("delay_micros")?)));
-    }
+    let delay = if prepared.optional.delay {
+        Duration::from_micros(count(row.get("delay_micros")?))
+    } else {
+        Duration::ZERO
+    };
+    set_due_time(&mut event, delay);
     let since_last_change = since_sent.or(since_created);
     let walked = WalkedEvent { event, is_sent, age: since_created, rest: since_last_change };
-    Ok(OutboxRow { walked, problem, garbled: non_utf8_columns })
+    Ok(OutboxRow { walked, delay, problem, garbled: non_utf8_columns })
 }
 
 /// Reads as much as possible of an unpublishable row. Adds the columns that are not UTF-8 to `non_utf8_columns`.
