@@ -12,7 +12,7 @@ use percent_encoding::percent_decode_str;
 pub(super) const RESULT_HEADER: &str = "consign-result";
 pub(super) const KEY_HEADER: &str = "consign-key";
 /// The tables would cut a longer key, and no marker has the rest.
-const KEY_BYTES_MAX: usize = 255;
+const KEY_CHARACTERS_MAX: usize = 255;
 
 /// The parts of a response that has the header.
 pub(super) struct PackageAnswer<'r> {
@@ -39,7 +39,8 @@ impl PackageAnswer<'_> {
 
     fn business_key(&self) -> Option<String> {
         let key = percent_decode_str(self.key?).decode_utf8().ok()?;
-        ((1..=KEY_BYTES_MAX).contains(&key.len()) && !key.contains('\0')).then(|| key.into_owned())
+        ((1..=KEY_CHARACTERS_MAX).contains(&key.chars().count()) && !key.contains('\0'))
+            .then(|| key.into_owned())
     }
 
     /// Returns `None` for an unknown value, and for one that does not fit the status, which a proxy may have replaced.

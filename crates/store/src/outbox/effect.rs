@@ -18,7 +18,6 @@ use consign_core::event::EventId;
 use consign_core::route::DestinationName;
 
 use crate::driver::session::{Bind, Query, Row};
-use crate::table::diagnostic::cut;
 use crate::table::numbers::count;
 
 mod before_call;
@@ -35,8 +34,8 @@ pub use in_doubt::InDoubtTable;
 pub(crate) use operators::CallUpdate;
 pub use operators::OpenEffects;
 
-/// Maximum stored length of a provider's reference or request id, in bytes.
-const PROVIDER_ID_BYTES_MAX: usize = 255;
+/// Maximum stored length of a provider's reference or request id, which is that of their columns.
+const PROVIDER_ID_CHARACTERS_MAX: usize = 255;
 
 /// A row of `consign_effect_doubt`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -186,5 +185,9 @@ fn bind_answers<'a>(statement: Query, answers: &(impl Iterator<Item = &'a Answer
 
 /// Converts a provider's reference or request id to a value that every database can store.
 fn bind_provider_id(text: &str) -> Bind<'_> {
-    Bind::lossy(cut(text, PROVIDER_ID_BYTES_MAX))
+    Bind::lossy(cut_provider_id(text))
+}
+
+fn cut_provider_id(text: &str) -> &str {
+    text.char_indices().nth(PROVIDER_ID_CHARACTERS_MAX).map_or(text, |(end, _)| &text[..end])
 }

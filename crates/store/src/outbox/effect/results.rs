@@ -17,7 +17,7 @@ use consign_core::settle::{Settled, Transition};
 
 use super::follow_up::Detail;
 use super::tables::{CallTable, CallTables};
-use super::{EffectRecords, PROVIDER_ID_BYTES_MAX, bind_answers, bind_provider_id};
+use super::{EffectRecords, bind_answers, bind_provider_id, cut_provider_id};
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::outbox::append::Appending;
@@ -25,7 +25,6 @@ use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::settling::BatchSelection;
 use crate::sql::{IN_DOUBT_DOUBLE, IN_DOUBT_LATE_RESPONSE, RESULT_DOUBLE, RESULT_INSERT};
 use crate::table::append::AppendError;
-use crate::table::diagnostic::cut;
 use crate::table::numbers::micros;
 
 /// The provider responses in a batch of settlements.
@@ -121,7 +120,7 @@ async fn flag_if_duplicate(
         tables.query(session, file).set("id", &event.id).set("reference", bind_provider_id(reference));
     if update.execute(session).await? > 0 {
         tracing::error!(
-            event_id = %event.id, %destination, reference = cut(reference, PROVIDER_ID_BYTES_MAX),
+            event_id = %event.id, %destination, reference = cut_provider_id(reference),
             "the provider executed the same HTTP call twice: run `consign calls list`"
         );
     }

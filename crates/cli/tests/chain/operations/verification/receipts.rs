@@ -53,20 +53,29 @@ async fn a_duplicate_names_its_original_and_a_lost_effect_is_missing_and_repaire
     let handler = Handler::start().await;
     let deployment = deploy_verified(database, &handler).await;
     let run = Child::monitored("run", &deployment.config, &[]);
-    mark(&deployment, "sale:42 é", "first").await;
+    // The key has more bytes than its columns have characters.
+    let key = format!("sale:42 {}", "单".repeat(100));
+    let encoded = format!("sale:42%20{}", "%E5%8D%95".repeat(100));
+    mark(&deployment, &key, "first").await;
     mark(&deployment, "sale:44", "lost").await;
     until_idle(&deployment).await;
 
-    send(&deployment, "first", "sale:42%20%C3%A9", "applied").await;
-    send(&deployment, "again", "sale:42%20%C3%A9", "duplicate").await;
+    send(&deployment, "first", &encoded, "applied").await;
+    send(&deployment, "again", &encoded, "duplicate").await;
     send(&deployment, "ignored", "", "skipped").await;
     send(&deployment, "lost", "sale:44", "applied").await;
 
     until(&deployment, |line| line["result"] == "verified" && line["matched"] == 4).await;
     assert!(!lists_problem(&deployment.config, "events-unverified"));
-    assert_traced(&deployment, "again", 0, "again: done", &["a duplicate of first, which applied sale:42 é"]);
+    assert_traced(
+        &deployment,
+        "again",
+        0,
+        "again: done",
+        &[&format!("a duplicate of first, which applied {key}")],
+    );
     assert_traced(&deployment, "ignored", 0, "ignored: nothing is pending", &["type has no handler"]);
-    assert_traced(&deployment, "sale:42 é", 0, "2 traces", &["first: done", "again: done"]);
+    assert_traced(&deployment, &key, 0, "2 traces", &["first: done", "again: done"]);
     let client = Client::of(&run).await;
     for name in ["sale:44".to_owned(), push_of("lost")] {
         assert_traced(&deployment, &name, 0, "lost: done, applied by app", &["sale:44 was applied"]);
