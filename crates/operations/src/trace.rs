@@ -54,6 +54,7 @@ use applied::TracedTable;
 use judge::{Addressee, ConsumerState, Journey};
 use marker_age::EventAge;
 use report::{Evidence, Handoff, Reason, Report, TraceLines};
+use search::OtherReadings;
 use sending::{BrokerCopies, TracedDestination};
 
 /// Maximum number of recent attempts reported per event.
@@ -106,7 +107,14 @@ impl Tracer<'_> {
     /// Traces the event with this id or, if there is none, the events with this business key.
     pub async fn id_or_key(self, text: &str) -> Report {
         let mut report = Report::default();
-        search::by_id_or_key(self, &mut report, text).await;
+        search::by_id_or_key(self, &mut report, text, OtherReadings::WithoutAggregate).await;
+        report
+    }
+
+    /// Like [`Self::id_or_key`]. If nothing matches, `text` can be the id of an aggregate, or of another service's message.
+    pub async fn any_name(self, text: &str) -> Report {
+        let mut report = Report::default();
+        search::by_id_or_key(self, &mut report, text, OtherReadings::All).await;
         report
     }
 

@@ -1,7 +1,7 @@
 //! Looks up a business key among the markers, conflicts, parked messages and dead letters of all consumers, and of the handlers that they push to.
 //!
 //! `consign trace` does this if its argument is no event id. The markers lead to the events, and show their effects
-//! even after the outbox rows are deleted.
+//! even after the outbox rows are deleted. The same records find a message of another service by its id.
 //!
 //! A consumer with `push_to` can have two markers for a message. Its own shows that it has stored a push, and its
 //! HTTP handler's shows that the push was applied. A marker is *partial* if a handler failed after it had committed
@@ -19,6 +19,7 @@ use crate::places::{Answer, Places, Receiver, query};
 
 /// The records of one key under one consumer name.
 pub struct RecordsOfKey<'p> {
+    pub key: String,
     pub name: &'p str,
     pub owner: Owner,
     pub config: &'p Config,
@@ -40,19 +41,11 @@ pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<RecordsOfKey<'p>>
             Ok(failed) => (failed, receiver.key(key).await),
             Err(failure) => (Vec::new(), Err(failure)),
         };
-        RecordsOfKey {
-            name: &receiver.name,
-            owner: places.owner(&receiver.name),
-            config: &receiver.config,
-            is_of_handler: false,
-            is_direct: false,
-            only_stores: receiver.consumer.push_to().is_some(),
-            answer,
-            failed,
-        }
+        RecordsOfKey { failed, ..RecordsOfKey::of_consumer(places, receiver, key, answer) }
     });
     let of_handlers = places.handlers.iter().map(|handler| async move {
         RecordsOfKey {
+            key: key.into(),
             name: &handler.name,
             owner: places.owner(&handler.name),
             config: &handler.config,
@@ -67,6 +60,23 @@ pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<RecordsOfKey<'p>>
     of_consumers.into_iter().chain(of_handlers).collect()
 }
 
+/// Returns the records of the keys that consumers have applied, or found in conflict, for the message with this id.
+pub async fn look_up_message<'p>(places: &'p Places, id: &str) -> Vec<RecordsOfKey<'p>> {
+    let of_consumers = places.receivers.iter().map(|receiver| async move {
+        let finding = async {
+            query(receiver.inbox.clone()?.key_of_message(receiver.consumer.consumer.name(), id)).await
+        };
+        Some(match finding.await {
+            Ok(key) => {
+                let key = key?;
+                RecordsOfKey::of_consumer(places, receiver, &key, receiver.key(&key).await)
+            }
+            Err(failure) => RecordsOfKey::of_consumer(places, receiver, id, Err(failure)),
+        })
+    });
+    join_all(of_consumers).await.into_iter().flatten().collect()
+}
+
 async fn read_failed(receiver: &Receiver, key: &str) -> Answer<Vec<(Option<String>, TracedDelivery)>> {
     if receiver.consumer.is_external() {
         return Ok(Vec::new());
@@ -74,7 +84,21 @@ async fn read_failed(receiver: &Receiver, key: &str) -> Answer<Vec<(Option<Strin
     query(receiver.inbox.clone()?.trace_failed(receiver.consumer.consumer.name(), key)).await
 }
 
-impl RecordsOfKey<'_> {
+impl<'p> RecordsOfKey<'p> {
+    fn of_consumer(places: &Places, receiver: &'p Receiver, key: &str, answer: Answer<KeyRecords>) -> Self {
+        Self {
+            key: key.into(),
+            name: &receiver.name,
+            owner: places.owner(&receiver.name),
+            config: &receiver.config,
+            is_of_handler: false,
+            is_direct: false,
+            only_stores: receiver.consumer.push_to().is_some(),
+            answer,
+            failed: Vec::new(),
+        }
+    }
+
     /// Returns whether all tables have answered, and none has the key.
     pub fn is_absent(&self) -> bool {
         self.answer.is_ok()

@@ -28,6 +28,14 @@ pub const EVENTS_MAX: u32 = 20;
 /// Precedes the time at which a search stopped.
 pub const DUE_BEFORE: &str = "events due before ";
 
+/// What a text can name besides an event or a business key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum OtherReadings {
+    /// The caller lists aggregates itself, or wants none.
+    WithoutAggregate,
+    All,
+}
+
 /// Traces the newest events of an aggregate.
 pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &str) {
     let search = OutboxSearch::run(tracer, Sought::Aggregate(aggregate)).await;
@@ -38,27 +46,22 @@ pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &s
     search.report_limits(lines);
     search.failures.report(tracer.places, lines);
 
-    for event_id in search.events() {
-        let lookup = trace_without_key(tracer, report, event_id).await;
-        if lookup != EventLookup::Traced {
-            report_without_row(report, event_id, lookup, aggregate, &[]);
-        }
-    }
+    search.trace_events(tracer, report).await;
 }
 
 /// Traces the event with the id `text`. If there is none, treats `text` as a business key, and traces every
-/// event that a marker, a conflict or an outbox row connects with it.
-pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
+/// event that a marker, a conflict or an outbox row connects with it. If there is none either, tries the `others`.
+pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str, others: OtherReadings) {
     let lookup = by_id(tracer, report, text).await;
     if matches!(lookup, EventLookup::Absent | EventLookup::Failed) {
-        by_key(tracer, report, text, lookup).await;
+        by_key(tracer, report, text, lookup, others).await;
     }
 }
 
 /// Like [`by_id_or_key`], and treats `text` as a business key even if it is an event id.
 pub async fn by_id_and_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     let lookup = by_id(tracer, report, text).await;
-    by_key(tracer, report, text, lookup).await;
+    by_key(tracer, report, text, lookup, OtherReadings::WithoutAggregate).await;
 }
 
 async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> EventLookup {
@@ -77,8 +80,14 @@ async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> EventLook
 }
 
 /// `as_id` is the result of looking `text` up as an event id.
-async fn by_key(tracer: Tracer<'_>, report: &mut Report, text: &str, as_id: EventLookup) {
-    let key_records = keys::look_up(tracer.places, text).await;
+async fn by_key(
+    tracer: Tracer<'_>,
+    report: &mut Report,
+    text: &str,
+    as_id: EventLookup,
+    others: OtherReadings,
+) {
+    let mut key_records = keys::look_up(tracer.places, text).await;
     let mut search = OutboxSearch::run(tracer, Sought::Key(text)).await;
     let is_event_id = matches!(as_id, EventLookup::Traced | EventLookup::RowGone);
     let named =
@@ -89,12 +98,38 @@ async fn by_key(tracer: Tracer<'_>, report: &mut Report, text: &str, as_id: Even
     if is_event_id {
         events.retain(|event_id| event_id != text);
     }
-    for event_id in &events {
-        trace_with_key(tracer, report, event_id, text, &key_records).await;
+
+    // The remaining readings may scan whole tables, so they are tried only if nothing else matches.
+    let mut aggregate = None;
+    if others == OtherReadings::All && events.is_empty() && key_records.iter().all(|it| it.marker().is_none())
+    {
+        aggregate = Some(OutboxSearch::run(tracer, Sought::Aggregate(text)).await);
+    }
+    let is_aggregate = aggregate.as_ref().is_some_and(|search| !search.events().is_empty());
+    let may_be_message =
+        others == OtherReadings::All || !tracer.places.senders.iter().any(|it| it.config.publishes());
+    if may_be_message && !is_event_id && !is_aggregate && events.iter().all(|event_id| event_id == text) {
+        key_records.extend(keys::look_up_message(tracer.places, text).await);
+        if key_records.iter().flat_map(RecordsOfKey::events).any(|id| id == text) {
+            events = vec![text.to_owned()];
+        }
     }
 
-    let is_key_absent =
-        events.is_empty() && as_id == EventLookup::Absent && key_records.iter().all(RecordsOfKey::is_absent);
+    for event_id in &events {
+        trace_with_key(tracer, report, event_id, &key_records).await;
+    }
+    if let Some(aggregate) = &aggregate {
+        aggregate.trace_events(tracer, report).await;
+        let lines = &mut TraceLines::of(text, report);
+        aggregate.report_limits(lines);
+        aggregate.failures.report(tracer.places, lines);
+    }
+
+    let is_found = is_aggregate || !events.is_empty();
+    let is_key_absent = !is_found
+        && aggregate.as_ref().is_none_or(|search| search.failures.is_empty())
+        && as_id == EventLookup::Absent
+        && key_records.iter().all(RecordsOfKey::is_absent);
     let may_be_unsent = is_key_absent && search.find_push_without_key().await;
 
     report_records_without_event(report, text, &key_records);
@@ -113,7 +148,7 @@ async fn by_key(tracer: Tracer<'_>, report: &mut Report, text: &str, as_id: Even
             lines.with_owner(keyed.owner.clone()).failure((Handoff::Effect, &keyed.place()), failure);
         }
     }
-    if events.is_empty() {
+    if !is_found {
         // After a failed lookup, the event may exist although the other tables lack this text.
         if is_key_absent && search.failures.is_empty() && !named.is_partial {
             search.report_absence(lines);
@@ -147,7 +182,6 @@ async fn trace_with_key(
     tracer: Tracer<'_>,
     report: &mut Report,
     event_id: &str,
-    key: &str,
     key_records: &[RecordsOfKey<'_>],
 ) {
     // A handler without a queue stores the id of the push, which may differ from the event id. If no outbox has
@@ -157,7 +191,7 @@ async fn trace_with_key(
     match trace_event(tracer, report, event_id).await {
         EventLookup::Traced => {}
         EventLookup::Absent if may_be_derived => {}
-        lookup => report_without_row(report, event_id, lookup, key, key_records),
+        lookup => report_without_row(report, event_id, lookup, key_records),
     }
 }
 
@@ -166,7 +200,6 @@ fn report_without_row(
     report: &mut Report,
     event_id: &str,
     lookup: EventLookup,
-    key: &str,
     key_records: &[RecordsOfKey<'_>],
 ) {
     let mut lines = TraceLines::of(event_id, report);
@@ -177,6 +210,7 @@ fn report_without_row(
     for keyed in key_records.iter().filter(|keyed| !keyed.is_of_handler) {
         let Ok(KeyRecords { traced: found, .. }) = &keyed.answer else { continue };
         let here = (Handoff::Effect, keyed.name);
+        let key = &keyed.key;
         let mut lines = lines.with_owner(keyed.owner.clone());
         if found.event_id.as_deref() == Some(event_id) {
             keyed.report_marker(&mut lines, key, " by this event");
@@ -267,6 +301,16 @@ impl<'a> OutboxSearch<'a> {
 
     fn events(&self) -> Vec<&str> {
         self.answers.iter().flat_map(|(_, found)| &found.events).map(String::as_str).collect()
+    }
+
+    /// Traces the events that were found without a key.
+    async fn trace_events(&self, tracer: Tracer<'_>, report: &mut Report) {
+        for event_id in self.events() {
+            let lookup = trace_without_key(tracer, report, event_id).await;
+            if lookup != EventLookup::Traced {
+                report_without_row(report, event_id, lookup, &[]);
+            }
+        }
     }
 
     /// Reports that no row matches, for each outbox that was searched completely.

@@ -21,8 +21,8 @@ use crate::operators::record::draft::identity::{MessageIdentity, StoredMessages}
 use crate::operators::record::{REPROCESSED, REPROCESSING, SKIPPED};
 use crate::operators::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
 use crate::sql::{
-    CONFLICT_FIND, DEAD_DELIVERY_FIND, DEAD_DELIVERY_OF_KEY, File, MARKER_FIND, PARKED_FIND, PARKED_OF_KEY,
-    PROGRESS_FIND,
+    CONFLICT_FIND, CONFLICT_OF_MESSAGE, DEAD_DELIVERY_FIND, DEAD_DELIVERY_OF_KEY, File, MARKER_FIND,
+    MARKER_OF_MESSAGE, PARKED_FIND, PARKED_OF_KEY, PROGRESS_FIND,
 };
 
 /// Maximum number of conflicts reported for one business key.
@@ -141,14 +141,14 @@ impl<D: Backend> Inbox<D> {
         Ok(traced.collect())
     }
 
-    /// Returns the parked messages and the dead letters that have this business key, each with its message's id.
+    /// Returns the parked messages and the dead letters that have this business key or message id, each with its message's id.
     pub async fn trace_failed(
         &self,
         consumer: &str,
-        key: &str,
+        name: &str,
     ) -> Result<Vec<(Option<String>, TracedDelivery)>, StoreError> {
         let consumer = consumer.to_owned();
-        let keys = [key.to_owned()];
+        let name = name.to_owned();
         let parked = |row: &Row| {
             Ok((
                 row.get("message_id")?,
@@ -164,13 +164,43 @@ impl<D: Backend> Inbox<D> {
 
         let reading = self.store().read(move |session| {
             async move {
-                let parked =
-                    find_records(session, (PARKED.0, PARKED.1, PARKED_OF_KEY), &consumer, &keys, parked)
+                let mut found =
+                    find_named(session, (PARKED.0, PARKED.1, PARKED_OF_KEY), &consumer, &name, parked)
                         .await?;
-                let dead =
-                    find_records(session, (DEAD.0, DEAD.1, DEAD_DELIVERY_OF_KEY), &consumer, &keys, dead)
-                        .await?;
-                Ok(parked.into_values().chain(dead.into_values()).flatten().collect())
+                found.extend(
+                    find_named(session, (DEAD.0, DEAD.1, DEAD_DELIVERY_OF_KEY), &consumer, &name, dead)
+                        .await?,
+                );
+                Ok(found)
+            }
+            .boxed()
+        });
+        reading.await
+    }
+
+    /// Returns the business key of the marker or conflict that has this message id. It may read all markers of the consumer.
+    pub async fn key_of_message(&self, consumer: &str, id: &str) -> Result<Option<String>, StoreError> {
+        let prepared = self.prepared().await?;
+        let consumer = consumer.to_owned();
+        let id = id.to_owned();
+        let reading = self.store().read(move |session| {
+            async move {
+                let conflicts = (CONFLICTS.0, CONFLICTS.1, CONFLICT_OF_MESSAGE);
+                let key =
+                    find_named(session, conflicts, &consumer, &id, |row| row.get::<String>(0)).await?.pop();
+                if key.is_some() || !prepared.shape().has("event_id") {
+                    return Ok(key);
+                }
+
+                let select = Sql::new(
+                    session.dialect(),
+                    MARKER_OF_MESSAGE,
+                    prepared.mapping().names(),
+                    prepared.shape(),
+                );
+                let select =
+                    query(&select).searching().set("consumer", &consumer).set("id", Bind::lossy(&id));
+                Ok(select.fetch_optional(session).await?.map(|row| row.get::<String>(0)).transpose()?)
             }
             .boxed()
         });
@@ -280,6 +310,21 @@ async fn find_records<T>(
         found.entry(row.get(0)?).or_default().push(read(&row)?);
     }
     Ok(found)
+}
+
+/// Looks up the rows that have `name`, which is a business key or a message id.
+async fn find_named<T>(
+    session: &mut Session<'_>,
+    (table, column, file): LookupTable,
+    consumer: &str,
+    name: &str,
+    read: impl Fn(&Row) -> Result<T, sqlx::Error>,
+) -> Result<Vec<T>, UnitError> {
+    if !has_own_table(session, table, column).await? {
+        return Ok(Vec::new());
+    }
+    let select = query(&session.own(file)).set("consumer", consumer).set("name", Bind::lossy(name));
+    Ok(select.fetch_all(session).await?.iter().map(read).collect::<Result<_, _>>()?)
 }
 
 fn read_conflict(row: &Row) -> Result<Conflict, sqlx::Error> {

@@ -12,6 +12,7 @@ use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains, pro
 on_both! {
     an_event_is_followed_from_its_row_to_its_effect
     only_a_recorded_destination_and_a_later_marker_are_proof
+    a_message_of_another_service_is_found_by_its_id
     an_event_without_an_effect_is_looked_for_in_its_queue;
     full:
     a_duplicate_and_a_conflict_name_the_applied_event
@@ -24,6 +25,7 @@ on_both! {
 super::on_postgres! {
     an_event_is_followed_from_its_row_to_its_effect
     only_a_recorded_destination_and_a_later_marker_are_proof
+    a_message_of_another_service_is_found_by_its_id
 }
 
 /// Makes the relay log successful attempts too, so that they outlive their outbox rows.
@@ -86,6 +88,7 @@ async fn an_event_is_followed_from_its_row_to_its_effect(deployment: Deployment)
     assert_eq!(after.reasons(), [OTHERS]);
     assert_eq!(after.text("points-award"), "order:42:paid was applied by this event: user_id=7, amount=100");
     assert_eq!(by_key.document, after.document);
+    assert_eq!(trace(&deployment, &["42"]).document, after.document, "the id of its aggregate");
     plain.assert_stdout(0, &["STEP", "order:42:paid was applied by this event", "not known: "]);
     let text = plain.stdout;
     assert!(text.starts_with("e-42: done, applied by points-award\n"), "{text}");
@@ -108,6 +111,31 @@ async fn only_a_recorded_destination_and_a_later_marker_are_proof(deployment: De
     let reused = trace(&deployment, &["e-1"]);
     reused.assert_facts(3, &["intent recorded", "broker proved", "effect unknown"]);
     assert_contains(reused.text("points-award"), &["before this event was written", "the same id"]);
+}
+
+async fn a_message_of_another_service_is_found_by_its_id(deployment: Deployment) {
+    let everything = Child::start("run", &deployment.config, &[]);
+    deployment.insert_payment("applied", 1, 7, 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
+    deployment.insert_payment("conflicting", 1, 7, 999).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 1).await;
+    deployment.insert_payment("failing", 2, 77, 100).await;
+    let failed =
+        "SELECT COUNT(*) + (SELECT COUNT(*) FROM consign_dead_delivery) FROM consign_parked_delivery";
+    deployment.until(WAIT_LIMIT, failed, 1).await;
+    drain(everything).await;
+    deployment.run("DELETE FROM outbox_event; DELETE FROM consign_attempt").await;
+
+    for (id, effect, text) in [
+        ("applied", "effect proved", "order:1:paid was applied by this event"),
+        ("conflicting", "effect missing", "a conflict: order:1:paid"),
+        ("failing", "effect missing", "the message"),
+    ] {
+        let traced = trace(&deployment, &[id]);
+
+        traced.assert_facts(3, &["intent unknown", effect]);
+        assert!(traced.text("points-award").starts_with(text), "{}", traced.document);
+    }
 }
 
 async fn a_duplicate_and_a_conflict_name_the_applied_event(deployment: Deployment) {

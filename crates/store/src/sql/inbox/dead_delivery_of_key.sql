@@ -1,4 +1,4 @@
--- Purpose: returns a consumer's open and discarded dead letters with the listed business keys.
+-- Purpose: returns a consumer's open and discarded dead letters with this business key or message id.
 -- Locks: none.
 -- Index: a prefix of the unique key on consumer and digest. It reads all dead letters of the consumer.
 SELECT "business_key" AS business_key,
@@ -9,6 +9,6 @@ SELECT "business_key" AS business_key,
     "id" AS id
 FROM "consign_dead_delivery"
 WHERE "consumer_name" = :consumer
-    AND "business_key" IN (:keys)
+    AND ("business_key" = :name OR "message_id" = :name)
     AND COALESCE("resolution", 'discarded') = 'discarded'
 LIMIT 100;

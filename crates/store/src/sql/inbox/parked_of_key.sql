@@ -1,4 +1,4 @@
--- Purpose: returns a consumer's parked messages with the listed business keys.
+-- Purpose: returns a consumer's parked messages with this business key or message id.
 -- Locks: none.
 -- Index: a prefix of the unique key on consumer and digest. It reads all parked messages of the consumer.
 SELECT "business_key" AS business_key,
@@ -8,5 +8,5 @@ SELECT "business_key" AS business_key,
     @printed("due_at") AS due_at
 FROM "consign_parked_delivery"
 WHERE "consumer_name" = :consumer
-    AND "business_key" IN (:keys)
+    AND ("business_key" = :name OR "message_id" = :name)
 LIMIT 100;
