@@ -69,7 +69,8 @@ def test_worker_finds_the_database_of_each_library(service: Service, tmp_path: P
 
 def test_worker_prints_the_same_config_as_in_python(tmp_path: Path) -> None:
     options: dict[str, Any] = {"concurrency": 3, "ordered": True, "timeout_seconds": 90, "retention_days": 9}
-    options |= {"own_connections": 3, "handlers": {"Job": {"timeout_seconds": 30}, "Other": {"task": True}}}
+    handlers = {"Job": {"timeout_seconds": 30}, "Other": {"task": True, "key": "é:{id}:{event_type}"}}
+    options |= {"own_connections": 3, "handlers": handlers}
     variants: list[dict[str, Any]] = [{}, options, {"ordered": False}]
     configs = []
 

@@ -173,6 +173,24 @@ def test_timeout_sets_the_lease_and_the_drain(empty_site: Site) -> None:
     assert "retention" not in repr(usual) and "dashboard" not in usual
 
 
+@rule_of_consign
+def test_changed_key_holds_back_the_replays_of_its_type(site: Site) -> None:
+    before = {"Job": {"key": "order:{order}"}, "Other": {}}
+    added, changed = {**before, "New": {}}, {**before, "Job": {"key": "order:{order}:paid"}}
+    job, other = site.emit(order=1), site.emit("Other")
+    site.run_until_idle(handlers=before)
+
+    site.run("replay", "--id", job, "--yes", handlers=added)
+    site.run_until_idle(handlers=added)
+    refusal = site.start("replay", "--id", job, "--yes", handlers=changed)
+    assert refusal.wait() != 0 and "changed the key" in " ".join(refusal.output.split())
+    site.run("replay", "--id", other, "--yes", handlers=changed)
+    site.run_until_idle(handlers=changed)
+
+    assert sorted(site.effects()) == sorted([job, other])
+    assert "changed the key" in site.run("confirm", "--consumer", site.name, handlers=changed).output
+
+
 def test_workers_share_the_work_and_a_killed_one_loses_nothing(site: Site) -> None:
     first, second = (site.start(concurrency=2, timeout_seconds=PATIENT) for _ in range(2))
     both = {first.process.pid: 2, second.process.pid: 2}

@@ -24,6 +24,7 @@ export interface KeyOptions {
 }
 
 const CONTENT_DIGITS = 48;
+const KEY_HASH_DIGITS = 12;
 const OUTBOX_DIGITS = 15;
 const TYPED_DIGITS = 15;
 /** Starts the default fingerprint of consign's own consumers, which also covers the type. */
@@ -55,6 +56,13 @@ export class Identity {
     this.#parts = key.split(/[{}]/);
     this.#fingerprint = fingerprint;
     this.#pointers = new Map(Object.entries(bind));
+  }
+
+  /** Returns a text that changes with the key or the source of a value, but not with a binding's name. */
+  hashKey(): string {
+    const source = (name: string) => (/^event_(id|type)$/.test(name) ? name : (this.#pointers.get(name) ?? `/${name}`));
+    const parts = this.#parts.map((part, index) => (index % 2 === 1 ? source(part) : part));
+    return sha256(parts.join("\n")).slice(0, KEY_HASH_DIGITS);
   }
 
   /** Returns true if messages of two types would get the same key from equal values, under whatever names. */

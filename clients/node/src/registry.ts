@@ -49,6 +49,7 @@ export interface TypeSettings {
   type: string;
   isTask: boolean;
   timeoutMs: number | undefined;
+  keyHash: string;
 }
 
 /** What the receiver of a push adds to the message. An endpoint adds nothing. */
@@ -110,8 +111,8 @@ export class Registry<Tx> {
   }
 
   get types(): TypeSettings[] {
-    return [...this.#registrations].map(([type, { code, options }]) => {
-      return { type, isTask: code.kind === "task", timeoutMs: options.timeoutMs };
+    return [...this.#registrations].map(([type, { code, options, identity }]) => {
+      return { type, isTask: code.kind === "task", timeoutMs: options.timeoutMs, keyHash: identity.hashKey() };
     });
   }
 

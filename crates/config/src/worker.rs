@@ -40,6 +40,8 @@ pub struct WorkerOptions {
     except_types: Vec<String>,
     /// The tasks, and the handlers that have their own timeout.
     types: BTreeMap<String, TypeOptions>,
+    /// A hash of each type's key.
+    handler_keys: toml::Table,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -114,7 +116,11 @@ impl WorkerOptions {
             .optional("signing_files", list(&["webhook.key".into()]))
             .optional("only_types", self.only_types.as_deref().and_then(list))
             .optional("except_types", list(&self.except_types))
-            .optional("timeout_seconds", (!type_deadlines.is_empty()).then(|| type_deadlines.into()));
+            .optional("timeout_seconds", (!type_deadlines.is_empty()).then(|| type_deadlines.into()))
+            .optional(
+                "handler_keys",
+                (!self.handler_keys.is_empty()).then(|| self.handler_keys.clone().into()),
+            );
         Ok(WorkerConfig { config: config.0, concurrency, timeout_seconds, type_timeout_seconds })
     }
 

@@ -47,6 +47,7 @@ export async function deriveConfig<Tx>(
     only_types: options.onlyTypes,
     except_types: options.exceptTypes,
     types: Object.fromEntries(types),
+    handler_keys: Object.fromEntries(inbox.registry.types.map(({ type, keyHash }) => [type, keyHash])),
   });
 
   if (config && concurrency && timeout_seconds && type_timeout_seconds) {

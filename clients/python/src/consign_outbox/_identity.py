@@ -11,6 +11,7 @@ from ._result import Reject
 KEY_CHARACTERS_MAX = 128
 DEPTH_MAX = 128
 _CONTENT_DIGITS = 48
+_KEY_HASH_DIGITS = 12
 _OUTBOX_DIGITS = 15
 # Starts the default fingerprint of consign's own consumers, which also covers the type.
 _OTHER_KIND = "content:"
@@ -55,6 +56,14 @@ class Identity:
         self._names_event = not _BUILT_IN.isdisjoint(self._parts[1::2])
         self._has_event_id = "{event_id}" in key
         self._bind = bind
+
+    def hash_key(self) -> str:
+        """The hash changes with the key or the source of a value, but not with a binding's name."""
+        parts = self._parts.copy()
+        parts[1::2] = [
+            name if name in _BUILT_IN else self._bind.get(name, f"/{name}") for name in parts[1::2]
+        ]
+        return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:_KEY_HASH_DIGITS]
 
     def collides_with(self, other: "Identity") -> bool:
         """Returns whether messages of two types get the same key from equal values, under whatever names."""

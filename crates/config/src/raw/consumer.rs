@@ -47,7 +47,8 @@ sections! {
         /// from `source` goes through the first outbox in the `[store]` database, and `message_bytes_max` is then at
         /// most 1048576, which is also its default. Without `source`, the only other keys are `name`, `events`,
         /// `signing_files`, `success_status`, `concurrency`, `ordered`, `applied`, `keeps_records`,
-        /// `processing_seconds`, `attempts_max`, `retry_delay_seconds`, `only_types`, `except_types` and `timeout_seconds`.
+        /// `processing_seconds`, `attempts_max`, `retry_delay_seconds`, `only_types`, `except_types`, `timeout_seconds`
+        /// and `handler_keys`.
         pub push_to: Option<String>,
         /// With a URL in `push_to`: files with the keys that sign each request, as for an HTTP destination.
         pub signing_files: Vec<String>,
@@ -64,6 +65,9 @@ sections! {
         /// With `push_to` and no `source`: the event types that have their own timeout, such as `{ Export = 600 }`. Each is
         /// from 1 to 86400.
         pub timeout_seconds: BTreeMap<String, u64>,
+        /// With `push_to` and no `source`: for each event type, a text that changes with the key of its handler, so that consign
+        /// [notices a change](../operations/changes.md#change-a-key). A worker sets it.
+        pub handler_keys: BTreeMap<String, String>,
         /// With `push_to`: pushes a message only after the previous one of its aggregate has succeeded, and takes a
         /// [record's key or FIFO group](../behaviour/order.md#pushes) as the aggregate. This states `relay.mode = "ordered"`.
         pub ordered: bool,

@@ -162,7 +162,7 @@ impl ConsumerChanges {
                         && may_reach_queue(producer, outbox, event, &change.after.queue)
                 }
             };
-            is_reached && change.before.handles(&event.event_type) && may_predate(event, change.at)
+            is_reached && change.concerns_type(&event.event_type) && may_predate(event, change.at)
         };
         self.changes.iter().find(is_crossed).map(|known| known.change.to_string())
     }

@@ -1,6 +1,7 @@
 //! A consumer's *identity*: its name, its key and the place of its records. Together they decide which record it looks up
 //! for a message, so after a change to any of them, it may not find the record of an event that it has applied.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -24,6 +25,9 @@ pub struct ConsumerIdentity {
     /// The key that the config declares for an external consumer. `None` in data format 10 and earlier.
     #[serde(skip_serializing_if = "Option::is_none")]
     declared_key: Option<String>,
+    /// The config's `handler_keys` of a direct consumer. A type that it lacks is unknown.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    handler_keys: BTreeMap<String, String>,
     /// With `push_to`, the handler's records. `None` in data format 10 and earlier.
     #[serde(skip_serializing_if = "Option::is_none")]
     records: Option<RecordPlace>,
@@ -86,6 +90,7 @@ impl ConsumerIdentity {
             events: consumer.events.clone(),
             key: (!consumer.is_external()).then(|| key.clone()),
             declared_key: (consumer.is_external() && is_declared).then_some(key),
+            handler_keys: BTreeMap::new(),
             records,
             has_push_to: Some(consumer.push_to().is_some()),
         })
@@ -101,6 +106,7 @@ impl ConsumerIdentity {
             events: if events.iter().any(|pattern| pattern.contains('*')) { Vec::new() } else { events },
             key: None,
             declared_key: None,
+            handler_keys: config.handler_keys(name)?.clone(),
             records: RecordPlace::new(config, name),
             has_push_to: Some(true),
         })
@@ -112,6 +118,7 @@ impl ConsumerIdentity {
         let key = self.known_key().or(earlier.known_key());
         Self {
             declared_key: key.filter(|_| !self.is_own() && !self.is_direct()).map(str::to_owned),
+            handler_keys: earlier.handler_keys.clone().into_iter().chain(self.handler_keys.clone()).collect(),
             records: self.records.clone().or_else(|| earlier.records.clone()),
             ..self.clone()
         }
@@ -167,6 +174,13 @@ impl ConsumerIdentity {
 
     pub(super) fn has_other_key(&self, other: &Self) -> bool {
         self.known_key().zip(other.known_key()).is_some_and(|(own, other)| own != other)
+            || !self.types_with_other_key(other).is_empty()
+    }
+
+    fn types_with_other_key(&self, other: &Self) -> Vec<&String> {
+        let differs =
+            |(name, key): &(&String, &String)| other.handler_keys.get(*name).is_some_and(|it| it != *key);
+        self.handler_keys.iter().filter(differs).map(|(name, _)| name).collect()
     }
 
     fn has_other_place(&self, other: &Self) -> bool {
@@ -207,6 +221,14 @@ impl IdentityChange {
     /// Returns whether consign's own consumer would miss the earlier records, and so must not start unconfirmed.
     pub fn concerns_own_markers(&self) -> bool {
         self.after.is_own() && !self.concerns_only_handler()
+    }
+
+    /// Returns whether the consumer has handled this type before, and may not find the records of its events.
+    pub fn concerns_type(&self, event_type: &String) -> bool {
+        let Self { before, after, .. } = self;
+        let changed = before.types_with_other_key(after);
+        let concerns_all = changed.is_empty() || !before.has_name_of(after) || before.has_other_place(after);
+        before.handles(event_type) && (concerns_all || changed.contains(&event_type))
     }
 
     /// Returns whether the handler behind a queue may not recognize a push that was stored before the change.
@@ -266,6 +288,8 @@ impl fmt::Display for IdentityChange {
         if before.name != after.name {
             let source = if before.is_direct() { "outbox" } else { "queue" };
             write!(formatter, "has replaced {:?} on {source} {:?}", before.name, before.queue.name)
+        } else if let types @ [_, ..] = &before.types_with_other_key(after)[..] {
+            write!(formatter, "has changed the key of the event types {types:?}")
         } else if before.has_other_key(after) {
             let [old, new] = [before, after].map(|it| it.known_key().unwrap_or_default());
             write!(formatter, "has changed its key from {old:?} to {new:?}")

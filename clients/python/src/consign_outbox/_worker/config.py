@@ -46,6 +46,7 @@ def describe_worker(
         "retention_days": options.get("retention_days"),
         "own_connections": options.get("own_connections"),
         "types": types or None,
+        "handler_keys": {event_type: each.identity.hash_key() for event_type, each in handlers.items()},
     }
     if not invocation.command:  # an operator's command concerns the events of all workers
         values |= invocation.chosen_types

@@ -24,6 +24,7 @@ const QUEUE_KEYS: &str = "external id_header type_header unwrap_json prefetch he
 pub struct DirectConsumer {
     pub destination: DestinationName,
     pub records: ConsumerRecords,
+    pub handler_keys: BTreeMap<String, String>,
 }
 
 pub fn is_direct(consumer: &RawConsumer) -> bool {
@@ -41,7 +42,9 @@ pub fn read_consumers(
     direct
         .filter_map(|(index, raw)| {
             let records = read_records(checker, &format!("consumer[{index}]"), raw, databases);
-            Some((raw.name.clone()?, DirectConsumer { destination: super::destination_of(raw)?, records }))
+            let destination = super::destination_of(raw)?;
+            let handler_keys = raw.handler_keys.clone();
+            Some((raw.name.clone()?, DirectConsumer { destination, records, handler_keys }))
         })
         .collect()
 }
@@ -57,7 +60,11 @@ pub fn add_routes(
         let section = format!("consumer[{index}]");
         if !is_direct(consumer) {
             let text = "applies only to a consumer with push_to and no source: remove it";
-            checker.forbid(&section, &["only_types", "except_types", "timeout_seconds"], text);
+            checker.forbid(
+                &section,
+                &["only_types", "except_types", "timeout_seconds", "handler_keys"],
+                text,
+            );
             continue;
         }
 
@@ -157,6 +164,11 @@ impl Config {
     /// Returns the destination of one of [`Self::direct_consumers`].
     pub fn direct_destination(&self, consumer: &str) -> Option<&DestinationName> {
         Some(&self.direct_consumers.get(consumer)?.destination)
+    }
+
+    /// Returns `handler_keys` of one of [`Self::direct_consumers`].
+    pub fn handler_keys(&self, consumer: &str) -> Option<&BTreeMap<String, String>> {
+        Some(&self.direct_consumers.get(consumer)?.handler_keys)
     }
 
     /// Returns the one of [`Self::direct_consumers`] that has this destination.
