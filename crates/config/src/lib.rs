@@ -201,7 +201,7 @@ impl Config {
 
     /// Returns the age at which running processes purge markers, if they do.
     pub fn background_marker_retention(&self) -> Option<Duration> {
-        self.inbox.retention.filter(|_| self.inbox.purges_in_background)
+        self.inbox.retention.filter(|_| self.inbox.purges_in_background && self.needs_markers())
     }
 
     /// Replaces each name of a renamed consumer with its `former_name`, by which the config and the tables know it.

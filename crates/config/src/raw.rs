@@ -246,7 +246,7 @@ sections! {
         /// The age at which a purge deletes markers. At least the horizon. Default: keep all markers.
         pub retention_days: Option<u64>,
         /// Purge the markers that are older than `retention_days`, once an hour. Otherwise only
-        /// `consign purge --markers` does. It needs a consumer or `other_names`.
+        /// `consign purge --markers` does. It has no effect in a config without consumers or `other_names`.
         pub background_purge: bool,
         /// Further consumer names under which this service writes markers, such as the inbox of a client package that has
         /// no `[[consumer]]`. A purge deletes only the markers of these names and of the config's consumers.

@@ -144,13 +144,6 @@ fn read_tables(
     let outboxes = outbox::outboxes(checker, take(&mut raw.outbox), store);
     push::check_outbox(checker, raw.inbox.push_outbox.as_deref(), &outboxes, &raw.consumer);
     let inbox = store::read_inbox(checker, take(&mut raw.inbox));
-    if inbox.purges_in_background && raw.consumer.is_empty() && inbox.other_names.is_empty() {
-        checker.reject(
-            "inbox.background_purge",
-            "purges only the markers of this config's consumers, and it has none: list the names under which your service \
-             writes markers in other_names, or remove this key",
-        );
-    }
 
     horizon::check_sent_retention(checker, &outboxes, &inbox);
     outbox::source::check(checker, &outboxes, raw.relay.mode.as_deref().unwrap_or_default());

@@ -44,15 +44,6 @@ fn markers_are_kept_for_ever_unless_a_retention_is_written() {
 }
 
 #[test]
-fn a_background_purge_needs_a_name_whose_markers_it_deletes() {
-    let purging = format!("{LEAST}[inbox]\nretention_days = 90\nbackground_purge = true\n");
-
-    assert!(error_messages(&purging).concat().contains("in other_names, or remove this key"));
-    let named = read(&format!("{purging}other_names = ['mails']")).unwrap();
-    assert_eq!(named.background_marker_retention(), Some(90 * DAY));
-}
-
-#[test]
 fn a_retention_below_the_horizon_is_rejected_with_the_numbers() {
     let retention = |inbox: &str| error_messages(&format!("{WHOLE}[inbox]\n{inbox}\n"));
 

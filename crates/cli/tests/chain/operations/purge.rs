@@ -235,10 +235,8 @@ async fn markers_that_no_purge_covers_are_a_problem_while_they_grow(deployment: 
         assert_eq!(run_json(PURGE, &with(fix), 0)["purged"], purged);
         assert_eq!(doctor_finding(config, "markers-not-purged"), None);
     }
-    let without_consumers = deployment.copy_parsed_config("relay.toml", |config| {
-        config.remove("consumer");
-        config["inbox"].as_table_mut().unwrap().remove("background_purge");
-    });
+    let without_consumers =
+        deployment.copy_parsed_config("relay.toml", |config| drop(config.remove("consumer")));
     run_command(PURGE, &without_consumers).assert_rejected(2, &["other_names"]);
     run_command(PURGE, &with("purge_scope = 'table'")).assert_rejected(2, &["other_names"]);
 }
