@@ -6,6 +6,8 @@
 //! A push is *in doubt* if the handler may have applied it: it was tried, and neither rejected nor recorded by the handler in
 //! consign's table. Without its marker, a replay could apply it twice, so only an operator can decide about it.
 
+use std::collections::BTreeMap;
+
 use anyhow::ensure;
 use consign_config::Config;
 use consign_config::parts::Store;
@@ -14,7 +16,7 @@ use consign_core::event::EventId;
 use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 use consign_core::printed::shell_option;
-use consign_store::criteria::Criteria;
+use consign_store::criteria::{Criteria, Position};
 use consign_store::effect::EffectRecords;
 use consign_store::inbox::failed_push::{FailedPush, delete_markers, find_applied};
 use consign_store::outbox::maintenance::decide::{skip_events, without_kept_rows};
@@ -51,27 +53,49 @@ pub async fn earlier_pushes(config: &Config, inbox: &Inbox) -> Result<EarlierPus
 
 /// Returns a finding for each consumer without `push_to` that has an unsent push. It may read all unsent rows.
 pub async fn left_push_findings(config: &Config, store: &Store) -> anyhow::Result<Vec<Finding>> {
-    let mut findings = Vec::new();
-    let Some(table) = push_table(config, store)? else { return Ok(findings) };
-    for consumer in config.consumers.iter().filter(|it| it.push_to().is_none()) {
-        let name = consumer.consumer.name();
-        if has_pushes(&table, name).await? {
-            findings.push(Finding::error(
-                "consumer-changed",
-                name,
-                format!(
-                    "consumer {name:?} no longer has push_to, but some of its pushes have not succeeded, and their \
-                     markers would make it skip those messages"
-                ),
-                format!(
-                    "restore push_to until those pushes have succeeded; or run `consign confirm {}`, which discards \
-                     them and deletes their markers, and then replay their events",
-                    shell_option("--consumer", name)
-                ),
-            ));
-        }
+    LeftPushSearch::default().finish(config, store).await
+}
+
+/// The search of [`left_push_findings`], which goes on from its last page after a failure or a timeout.
+#[derive(Debug, Default)]
+pub struct LeftPushSearch {
+    /// The progress for each consumer.
+    consumers: BTreeMap<String, PushSearch>,
+}
+
+impl LeftPushSearch {
+    /// Returns the number of pages that have been read.
+    pub fn pages(&self) -> usize {
+        self.consumers.values().map(|search| search.pages).sum()
     }
-    Ok(findings)
+
+    pub async fn finish(&mut self, config: &Config, store: &Store) -> anyhow::Result<Vec<Finding>> {
+        let mut findings = Vec::new();
+        let Some(table) = push_table(config, store)? else { return Ok(findings) };
+        for consumer in config.consumers.iter().filter(|it| it.push_to().is_none()) {
+            let name = consumer.consumer.name();
+            if self.consumers.entry(name.to_owned()).or_default().has_pushes(&table, name).await? {
+                findings.push(left_push_finding(name));
+            }
+        }
+        Ok(findings)
+    }
+}
+
+fn left_push_finding(name: &str) -> Finding {
+    Finding::error(
+        "consumer-changed",
+        name,
+        format!(
+            "consumer {name:?} no longer has push_to, but some of its pushes have not succeeded, and their \
+             markers would make it skip those messages"
+        ),
+        format!(
+            "restore push_to until those pushes have succeeded; or run `consign confirm {}`, which discards \
+             them and deletes their markers, and then replay their events",
+            shell_option("--consumer", name)
+        ),
+    )
 }
 
 /// Discards the unsent pushes of a consumer without `push_to`, and deletes their markers. Describes what it did. Fails
@@ -133,7 +157,7 @@ pub(super) async fn discard_left_pushes(
         shell_option("--consumer", name)
     );
     ensure!(
-        !has_pushes(&table, name).await?,
+        !PushSearch::default().has_pushes(&table, name).await?,
         "discarded {discarded} of the pushes of consumer {name:?}, but a process with the earlier config still stores or \
          sends others: stop it, wait for lease_seconds, and run this command again"
     );
@@ -169,20 +193,30 @@ fn push_table(config: &Config, store: &Store) -> anyhow::Result<Option<Outbox>> 
     config.outbox_for_pushes().map(|outbox| Ok(without_kept_rows(&store.outbox(outbox)?))).transpose()
 }
 
-async fn has_pushes(table: &Outbox, consumer: &str) -> Result<bool, StoreError> {
-    for status in ["NEW", "SENDING", "DEAD"] {
-        let criteria = criteria(consumer, status);
-        let mut after = None;
-        loop {
-            let page = unless_missing(table.find(&criteria, false, after.as_ref(), 1).await)?;
+/// The search for an unsent push of one consumer.
+#[derive(Debug, Default)]
+struct PushSearch {
+    /// The number of statuses that have no such push.
+    statuses: usize,
+    /// The end of the last page of the next status.
+    after: Option<Position>,
+    pages: usize,
+}
+
+impl PushSearch {
+    async fn has_pushes(&mut self, table: &Outbox, consumer: &str) -> Result<bool, StoreError> {
+        while let Some(status) = ["NEW", "SENDING", "DEAD"].get(self.statuses).copied() {
+            let page =
+                unless_missing(table.find(&criteria(consumer, status), false, self.after.as_ref(), 1).await)?;
             if !page.items.is_empty() {
                 return Ok(true);
             }
-            let Some(next) = page.next else { break };
-            after = Some(next);
+            self.pages += 1;
+            self.statuses += usize::from(page.next.is_none());
+            self.after = page.next;
         }
+        Ok(false)
     }
-    Ok(false)
 }
 
 async fn read_all(

@@ -15,7 +15,7 @@ use consign_config::parts::Store;
 use consign_config::parts::store::connect::with_outboxes_of;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
-use consign_operations::changes::left_pushes::{EarlierPushes, earlier_pushes, left_push_findings};
+use consign_operations::changes::left_pushes::{EarlierPushes, LeftPushSearch, earlier_pushes};
 use consign_operations::changes::routes::{diverted_applied_types, diverted_declared_types};
 use consign_operations::changes::{
     ConsumerStart, consumer_changes, prepare_start, record_consumers, record_outboxes,
@@ -64,13 +64,17 @@ async fn find_left_pushes(
     earlier: EarlierPushes,
 ) -> anyhow::Result<Vec<Finding>> {
     const FAILED: &str = "cannot check the outbox for pushes that a consumer without push_to has left behind";
+    let mut search = LeftPushSearch::default();
     let mut wait = OUTBOX_WAIT;
     loop {
-        let error = match tokio::time::timeout(wait, Box::pin(left_push_findings(config, store))).await {
+        let pages = search.pages();
+        let result = tokio::time::timeout(wait, Box::pin(search.finish(config, store))).await;
+        let error = match result {
             Ok(Ok(findings)) => return Ok(findings),
             Ok(Err(error)) => error,
+            // The search reads the whole backlog, which may be long.
+            Err(_) if search.pages() > pages && earlier != EarlierPushes::No => continue,
             Err(_) => {
-                // The search reads the whole backlog, which may be long.
                 wait = wait.saturating_mul(2);
                 StoreError::Unavailable("the search timed out; the table may be locked".into()).into()
             }
