@@ -15,6 +15,7 @@
 //!   under a [`lease`], classifies each [`outcome`], and records it ([`settle`], [`retry`]). [`leader`] adds
 //!   exclusive mode, `source` the leader of an application's own table, and [`systemic`] shares outages between
 //!   processes. [`chain_plan`] chooses the rows of an ordered claim, and [`lanes`] limits those of HTTP destinations.
+//!   [`call_size`] has the size limits of an HTTP call.
 //! - Consumer: [`inbox`] applies the [`operation`] in a [`delivery`] once, subject to its [`guard`].
 //!   [`consumer`] adds batching, retries and dead letters, [`filter`] a duplicate cache, and [`declared`] SQL
 //!   consumers. [`offsets`] decides what a consumer of a log may commit, and `verification` whether a consumer has
@@ -28,6 +29,7 @@
 #![warn(missing_docs)]
 
 mod answer;
+pub mod call_size;
 pub mod chain_plan;
 pub mod consumer;
 pub mod declared;

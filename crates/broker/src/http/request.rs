@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
+use consign_core::call_size::{BODY_BYTES_MAX, check_body};
 use consign_core::event::{Event, OUTBOX_HEADER};
 use consign_core::forwarded::forwarded_json;
 use consign_core::json::{Json, unmarked};
@@ -24,8 +25,6 @@ use super::rules::ReceiverKind;
 use super::{Credentials, Options, Url, signing, wall_clock};
 use crate::envelope;
 use crate::envelope::WireMessage;
-
-const BODY_BYTES_MAX: usize = 1 << 20;
 
 /// Characters that the CloudEvents 1.0 HTTP binding percent-encodes in headers (section 3.1.3.2).
 const ATTRIBUTE_ESCAPES: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'%');
@@ -68,12 +67,7 @@ pub(super) fn post(
         }
     };
     let bytes = body.len();
-    if bytes > BODY_BYTES_MAX {
-        return Err(format!(
-            "the request body has {bytes} bytes, but the limit is {BODY_BYTES_MAX}: store the content \
-             elsewhere and send a reference"
-        ));
-    }
+    check_body(bytes)?;
 
     let mut request = HttpRequest::new(body);
     *request.method_mut() = Method::POST;

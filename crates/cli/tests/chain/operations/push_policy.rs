@@ -155,6 +155,26 @@ on_each_database! {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_lone_event_past_a_size_limit_is_a_dead_letter_at_once() {
+    let handler = Handler::start().await;
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    deploy(&deployment, &handler, "", "");
+    let text = |bytes: u32| format!("'{{\"a\":\"' || hex(zeroblob({})) || '\"}}'", bytes / 2);
+    let rows =
+        format!("('body', 'Mail', {}, NULL), ('headers', 'Billed', '[]', {})", text(1 << 20), text(70_000));
+    deployment
+        .run(&format!("INSERT INTO outbox_event (event_id, event_type, payload, headers) VALUES {rows}"))
+        .await;
+
+    let _program = Child::start("run", &deployment.config, &[]);
+
+    deployment.until_status(WAIT_LIMIT, "DEAD", 2).await;
+    let explained =
+        "SELECT COUNT(*) FROM outbox_event WHERE attempts = 1 AND last_error LIKE '%but the limit%'";
+    assert_eq!((deployment.number(explained).await, handler.exchanges().len()), (2, 0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_limit_counts_every_run_even_without_other_traffic() {
     let handler = Handler::start().await;
     let deployment = Deployment::on_sqlite(Broker::Embedded);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::call_size::check_event;
 use crate::lease::{Claim, PublishId};
 use crate::ports::PublishMode;
 use crate::relay::Relay;
@@ -100,8 +101,13 @@ impl<D: RandomSource> Relay<D> {
         self.http(name).lane_id(event_type, is_retry, kind)
     }
 
+    /// Queues a claimed row. An event that is too large for a call becomes a dead letter instead.
     pub(crate) fn queue_call(&mut self, now: Monotonic, claim: Claim, route: Route) {
         let name = &route.destination.clone();
+        if let Err(reason) = check_event(claim.event(), self.routes.is_push(claim.event(), name)) {
+            return self.push_settlement(now, claim.dead(reason));
+        }
+
         let Some(claim) = self.release_if_running(now, name, claim) else { return };
         let id = self.lane_of(name, &claim);
 
