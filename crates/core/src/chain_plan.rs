@@ -17,14 +17,14 @@ use std::time::Duration;
 
 use crate::lanes::{Lane, QuotaCheck, Quotas};
 
-/// Interval at which rows blocked by a DEAD event are checked again.
+/// Interval at which blocked rows are checked again, if their table cannot mark them for a wake-up.
 pub const DEAD_DELAY: Duration = Duration::from_secs(30);
 /// Postponement for rows behind a SENDING row. It is short, because they wait only for the broker's confirm.
 const BEHIND_SENDING_DELAY: Duration = Duration::from_millis(100);
 /// The same for rows whose head is not even in the page, so that their turn is far off. With a shorter delay,
 /// claims would constantly reschedule the rows of one long aggregate.
 const FAR_BEHIND_SENDING_DELAY: Duration = Duration::from_secs(1);
-/// Postponement for a follower that its predecessor's end wakes (`store/src/outbox/ordered/followers.rs`).
+/// Postponement for a follower that is woken when it no longer has to wait (`store/src/outbox/ordered/followers.rs`).
 pub const WOKEN_DELAY: Duration = Duration::from_hours(1);
 /// The rows by which a plan may exceed a quota, in case some of them are locked.
 const QUOTA_SLACK: usize = 8;
@@ -103,6 +103,9 @@ pub struct Plan {
     pub left: BTreeSet<Lane>,
     /// The heads of the aggregates whose followers are postponed by [`WOKEN_DELAY`].
     pub awaited_heads: BTreeSet<String>,
+    /// If the page is full, a follower that is postponed by [`WOKEN_DELAY`]. The claim postpones the later rows of its
+    /// aggregate with it, because they would fill the next pages.
+    pub crowding_follower: Option<String>,
 }
 
 /// A row to claim.
@@ -147,6 +150,8 @@ pub fn chains_wanted(page: &[Waiting], limits: Limits<'_>) -> Vec<(String, u32)>
 pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: Limits<'_>) -> Plan {
     let mut postponements = Postponements { limits, rows: BTreeMap::new(), awaited_heads: BTreeSet::new() };
     let mut check = QuotaCheck::new(limits.quotas).with_slack(QUOTA_SLACK);
+    let leaves_suspects = limits.quotas.is_some_and(Quotas::leaves_suspects);
+
     // For each aggregate, find the chain that can be claimed, and set the blocked rows aside.
     let mut claimable: Vec<Vec<&Waiting>> = Vec::new();
     let mut behind_sending = Vec::new();
@@ -170,7 +175,7 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
             if blocker.held {
                 behind_sending.extend(behind);
             } else if blocker.dead {
-                postponements.push_for(DEAD_DELAY, behind);
+                postponements.push(WOKEN_DELAY, behind);
             } else {
                 postponements.push(blocker.delay(), behind);
             }
@@ -178,7 +183,7 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
 
         let chain = end_at_failure(isolate_suspect(&earliest[..ready]));
         match chain.first() {
-            Some(first) if check.admits(first.lane.as_ref()) => {
+            Some(first) if !(first.suspect && leaves_suspects) && check.admits(first.lane.as_ref()) => {
                 claimable.push(chain[..chain.len().min(limits.chain_rows(first))].to_vec());
             }
             // The followers of a row without a quota wait like those of a running one.
@@ -205,6 +210,9 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
         postponements.push(FAR_BEHIND_SENDING_DELAY, head_elsewhere.into_iter());
     }
 
+    let woken = postponements.rows.get(&rounded(micros(WOKEN_DELAY))).filter(|_| is_page_full);
+    let crowding_follower = woken.and_then(|ids| first_of_largest_group(page, ids));
+
     let total: usize = claimable.iter().map(Vec::len).sum();
     Plan {
         suspect: rows.first().is_some_and(|row| row.suspect),
@@ -220,8 +228,16 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
             .collect(),
         deferred: postponements.rows,
         awaited_heads: postponements.awaited_heads,
+        crowding_follower,
         left: check.into_left(),
     }
+}
+
+/// Returns the first of the rows `ids` in the aggregate that has the most of them.
+fn first_of_largest_group(page: &[Waiting], ids: &[String]) -> Option<String> {
+    let ids: HashSet<&String> = ids.iter().collect();
+    let groups = group_by_aggregate(page.iter().filter(|row| ids.contains(&row.id)));
+    groups.iter().max_by_key(|group| group.due.len()).map(|group| group.due[0].id.clone())
 }
 
 /// Returns the planned rows in order, ending each chain before its first row that the claim cannot take.
@@ -284,7 +300,7 @@ pub fn cut(due: &[(u64, bool)], bytes_max: usize) -> usize {
 }
 
 /// Groups the page's rows by their head. The groups are in the order of their first rows.
-fn group_by_aggregate(page: &[Waiting]) -> Vec<AggregateRows<'_>> {
+fn group_by_aggregate<'a>(page: impl IntoIterator<Item = &'a Waiting>) -> Vec<AggregateRows<'a>> {
     let mut index_of_head = HashMap::new();
     let mut groups: Vec<AggregateRows<'_>> = Vec::new();
     for row in page {
@@ -355,12 +371,16 @@ impl Postponements<'_> {
 
     /// Delays are rounded up by at most an eighth, so that one statement can postpone many rows.
     fn push_for<'a>(&mut self, delay: Duration, rows: impl Iterator<Item = &'a Waiting>) {
-        let micros = i64::try_from(delay.as_micros()).unwrap_or(i64::MAX);
+        let micros = micros(delay);
         let ids: Vec<String> = rows.map(|row| row.id.clone()).collect();
         if micros > 0 && !ids.is_empty() {
             self.rows.entry(rounded(micros)).or_default().extend(ids);
         }
     }
+}
+
+fn micros(delay: Duration) -> i64 {
+    i64::try_from(delay.as_micros()).unwrap_or(i64::MAX)
 }
 
 /// Rounds up to four significant binary digits, so that similar delays become equal.

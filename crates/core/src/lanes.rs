@@ -31,6 +31,11 @@ impl Lane {
         Self::new(event.destination.as_deref(), &event.event_type, is_retry)
     }
 
+    /// Returns the entry of [`Quotas::except`] that stands for the suspected poison messages of all lanes.
+    pub(crate) fn of_suspects() -> Self {
+        Self("suspect".into())
+    }
+
     /// Reads a query's result. Returns `None` for a malformed row, which no quota limits.
     pub fn from_stored(text: Option<Vec<u8>>) -> Option<Self> {
         String::from_utf8(text?).ok().filter(|text| text.starts_with(['f', 'r'])).map(Self)
@@ -85,6 +90,11 @@ impl Quotas {
     /// Returns whether the query may leave out due rows.
     pub const fn is_filtered(&self) -> bool {
         !self.except.is_empty() || !self.newest.is_empty()
+    }
+
+    /// Returns whether the claim must leave out suspected poison messages, because the relay is already calling one.
+    pub fn leaves_suspects(&self) -> bool {
+        self.except.binary_search(&Lane::of_suspects()).is_ok()
     }
 
     /// Stands in for the store's query if the table is in memory: returns whether it reads this lane.

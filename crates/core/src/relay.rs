@@ -149,10 +149,12 @@ pub struct Relay<D> {
     chains: Chains,
     /// The progress towards making a leader read its table from the first row again.
     rewind: Rewind,
-    /// A row whose lease expired twice. It is published only while no other row is held.
+    /// A broker's row whose lease expired twice. It is published only while no other row of a broker is held.
     alone: Option<(Claim, Route)>,
     /// The publish of the `alone` row. Nothing is claimed while it is in flight.
     alone_publish: Option<PublishId>,
+    /// The number of settlements that includes the result of a suspect's HTTP call, until that result is written.
+    suspect_settled_with: Option<u64>,
     /// The results that wait for the next batch.
     settlements: Vec<Settlement>,
     /// The number of all settlements since the start. A recall uses it to wait until earlier ones are written.
@@ -228,6 +230,7 @@ impl<D: RandomSource> Relay<D> {
             rewind: Rewind::default(),
             alone: None,
             alone_publish: None,
+            suspect_settled_with: None,
             settlements: Vec::new(),
             queued_settlements: 0,
             settle_due: None,
@@ -417,6 +420,7 @@ impl<D: RandomSource> Relay<D> {
         self.renew(now);
         self.sweep(now);
         self.handover.expire(now);
+        self.look_for_next_suspect(now);
         self.claim(now);
         self.share_failures(now);
 

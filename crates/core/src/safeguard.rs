@@ -70,7 +70,7 @@ safeguards! {
         AwayGoesBack "away-goes-back" "Rows for an unavailable destination are released, to free capacity for other rows.",
         OneProbe "one-probe" "An open circuit lets one message through.",
         QuarantineOneByOne "quarantine-one-by-one" "Messages from a closed channel are published one at a time.",
-        SuspectAlone "suspect-alone" "A row whose lease expired twice is published alone.",
+        SuspectAlone "suspect-alone" "A row whose lease expired twice is published to a broker alone.",
         OneSettle "one-settle-at-a-time" "A relay writes one batch of results at a time.",
         SettleAgain "settle-again" "A failed write of results is retried.",
         RepeatIsKnown "repeat-is-known" "A write of results is marked as a retry after a COMMIT with an unknown outcome.",

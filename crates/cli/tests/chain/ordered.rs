@@ -183,11 +183,6 @@ async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
         plain.lines().find(|line| line.contains("poison")).expect("the text output names the aggregate");
     assert!(held_up.starts_with("outbox "), "the line must name the outbox: {plain}");
     run_command(&["dead", "discard", "outbox:e-poison-1", "--note", "test"], &config).assert_success();
-    // Skip the half minute for which rows behind a DEAD event are postponed. This can lose a deadlock, and
-    // the test then merely takes longer.
-    let skip_delay =
-        "UPDATE outbox_event SET available_at = available_at - INTERVAL 30 SECOND WHERE status = 'NEW'";
-    let _ = sqlx::query(skip_delay).execute(deployment.mysql_pool()).await;
     deployment.until_sent(DEADLINE, 2 * HEALTHY + u32::try_from(BEHIND).unwrap()).await;
     assert_in_order(&without_poison_head(deployment.read_audit_queue().await));
 }

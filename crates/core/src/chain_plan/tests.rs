@@ -173,7 +173,18 @@ fn rows_behind_a_dead_row_are_postponed() {
     assert_eq!(alone.deferred.values().flatten().count(), 1);
     let waits = deferred(&both);
     assert_eq!(waits[0].1, ["a2", "a3"]);
-    assert!((30_000_000..34_000_000).contains(&waits[0].0), "{waits:?}");
+    assert_eq!(waits[0].0, rounded(micros(WOKEN_DELAY)));
+}
+
+#[test]
+fn a_full_page_names_a_follower_of_the_aggregate_that_crowds_it_most() {
+    let dead = |id: &str, head: &str| Waiting { dead: true, ..row(id, head) };
+    let page = [dead("a2", "a2"), dead("b2", "b2"), row("c1", "c1"), dead("b3", "b2")];
+    let read = chains(&[vec![page[1].clone(), page[3].clone()]]);
+
+    let [full, short] = [4, 5].map(|rows| plan(&page, &read, Limits { page: rows, ..limits(4) }));
+
+    assert_eq!((full.crowding_follower.as_deref(), short.crowding_follower), (Some("b2"), None));
 }
 
 /// An operator requeued the first of two DEAD rows.

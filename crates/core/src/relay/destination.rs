@@ -121,14 +121,14 @@ impl DestinationState {
         self.stagger = Stagger::default();
     }
 
-    /// Returns true while a suspected poison message is in flight on its own channel.
+    /// Returns true while a suspected poison message is in flight.
     pub(crate) fn is_quarantining(&self) -> bool {
         self.quarantined > 0
     }
 
     /// Returns false if rows that are claimed now could not be published yet.
     pub(crate) fn takes_rows(&self) -> bool {
-        !self.is_quarantining() && self.paused.is_none()
+        !(self.policy.is_broker() && self.is_quarantining()) && self.paused.is_none()
     }
 
     /// Records a publish as in flight, until [`Self::finish_publish`].

@@ -18,6 +18,7 @@
 //! | 10 | A failure counts against its event if the type's last two first calls succeeded, one of them since the event's last counted failure. Ten make a dead letter. | `judge` |
 //! | 11 | A user's limit counts every attempt, and disables rule 7. | `judge` |
 //! | 12 | In ordered mode, a later event of an aggregate is postponed once, and woken when its predecessor has ended. | the store |
+//! | 13 | Suspected poison messages are called one at a time, beside the other events. | `suspect` |
 
 pub(super) mod claims;
 mod early;
@@ -25,6 +26,7 @@ mod judge;
 pub mod kept;
 mod slots;
 mod state;
+mod suspect;
 
 use crate::route::DestinationName;
 use crate::time::RandomSource;

@@ -99,7 +99,8 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    /// Publishes a suspected poison message. Returns `None` if its row is released instead.
+    /// Publishes a suspected poison message. Returns `None` if its row is released instead, or if its destination has
+    /// become an HTTP one.
     pub(crate) fn publish_in_quarantine(
         &mut self,
         now: Monotonic,
@@ -108,7 +109,10 @@ impl<D: RandomSource> Relay<D> {
     ) -> Option<PublishId> {
         match self.destinations[&route.destination].policy {
             Policy::Broker(_) => self.start_message(now, claim, route, PublishMode::Quarantine),
-            Policy::Http(_) => self.start_call(now, claim, route, PublishMode::Quarantine),
+            Policy::Http(_) => {
+                self.queue_call(now, claim, route);
+                None
+            }
         }
     }
 

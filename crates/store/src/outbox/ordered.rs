@@ -32,8 +32,8 @@ use crate::outbox::order::{OrderSettings, index_columns};
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::lanes::LaneStatement;
 use crate::sql::{
-    FOLLOWER_ANY, FOLLOWER_PAGE, FOLLOWER_WAKE, File, ORDERED_CHAIN, ORDERED_CHAINS, ORDERED_DEFER,
-    ORDERED_DEFER_LOCK, ORDERED_LOCK, ORDERED_PAGE, ORDERED_SCAN, ORDERED_SCAN_CHAINS,
+    FOLLOWER_ANY, FOLLOWER_LATER, FOLLOWER_PAGE, FOLLOWER_WAKE, File, ORDERED_CHAIN, ORDERED_CHAINS,
+    ORDERED_DEFER, ORDERED_DEFER_LOCK, ORDERED_LOCK, ORDERED_PAGE, ORDERED_SCAN, ORDERED_SCAN_CHAINS,
 };
 use crate::table::cache::Cached;
 use crate::table::introspection::TableShape;
@@ -95,7 +95,9 @@ struct OrderedStatements {
     page: Sql,
     /// Like `page`, but only from the relay's own partitions.
     page_shared: Sql,
-    /// Like those two, for a claim that leaves out lanes.
+    /// Like those two, with the newest rows first.
+    newest_pages: [Sql; 2],
+    /// Like the first two, for a claim that leaves out lanes.
     filtered_pages: [LaneStatement; 2],
     /// What those variants are rendered from.
     page_template: (File, Names, [(Flag, bool); 2]),
@@ -277,6 +279,7 @@ impl OrderedStatements {
         Ok(Self {
             page: text(page),
             page_shared: render(page, &[Flag::SHARED]),
+            newest_pages: [render(page, &[Flag::NEWEST]), render(page, &[Flag::NEWEST, Flag::SHARED])],
             filtered_pages: Default::default(),
             page_template: (page, names.clone(), flags),
             chains: if !indexed {
@@ -292,6 +295,7 @@ impl OrderedStatements {
             defer: text(ORDERED_DEFER),
             followers: has_marks.then(|| FollowerStatements {
                 defer: render(ORDERED_DEFER, &[Flag::WAKEABLE]),
+                later: text(FOLLOWER_LATER),
                 any: text(FOLLOWER_ANY),
                 first_pages: [text(FOLLOWER_PAGE), render(FOLLOWER_PAGE, &[Flag::LANES])],
                 next_pages: [
@@ -304,10 +308,10 @@ impl OrderedStatements {
         })
     }
 
-    fn render_page(&self, prepared: &Prepared, further: &[(Flag, bool)]) -> Sql {
-        let (file, names, flags) = &self.page_template;
+    fn render(&self, prepared: &Prepared, file: File, further: &[(Flag, bool)]) -> Sql {
+        let (_, names, flags) = &self.page_template;
         let flags = prepared.table_flags().chain(*flags).chain(further.iter().copied());
-        Sql::with_flags(self.page.dialect(), *file, names, &prepared.shape, flags)
+        Sql::with_flags(self.page.dialect(), file, names, &prepared.shape, flags)
     }
 }
 

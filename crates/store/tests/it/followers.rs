@@ -9,6 +9,7 @@ use consign_core::relay::{DeadHead, Order};
 use consign_store::PayloadColumn;
 use consign_store::outbox::ordered::blockers::{BlockerCause, BlockerState, Turn, find_blockers, find_turns};
 
+use crate::lanes::claim_with_quotas;
 use crate::ordered::BLOCK;
 use crate::site::{Place, Site};
 
@@ -17,6 +18,8 @@ on_every_database!(
     events_with_a_reason_to_wait_are_not_written,
     followers_are_found_behind_a_page_of_scheduled_events,
     a_minimal_table_postpones_followers_briefly,
+    the_followers_of_a_dead_letter_are_written_once_and_resume_however_it_ends,
+    a_crowd_of_followers_is_postponed_together_and_hides_no_newer_event,
     a_blocker_is_named,
     a_follower_names_the_event_that_it_waits_behind,
     only_its_own_failure_makes_a_blocker_failing,
@@ -82,6 +85,68 @@ async fn followers_are_found_behind_a_page_of_scheduled_events(place: Place) {
     site.run("DELETE FROM outbox_event WHERE event_id = 'failed'").await;
 
     assert_eq!(resume(&site).await, "paid shipped");
+}
+
+async fn the_followers_of_a_dead_letter_are_written_once_and_resume_however_it_ends(place: Place) {
+    let site = Site::ordered(place, PayloadColumn::Json).await;
+    let postponed = format!("SELECT COUNT(*) FROM outbox_event WHERE available_at > {}", site.at(3_000_000));
+    // A relay with HTTP destinations has quotas, and wakes only the first follower.
+    let sweep_and_claim = async |has_quotas: bool| {
+        let outbox = site.outbox().await.ordered(BLOCK);
+        let order = Order::PerAggregate { dead: BLOCK.dead };
+        assert_eq!(
+            outbox.outbox().wake_except(&[], order).await.unwrap(),
+            None,
+            "a relay's start wakes nothing"
+        );
+        if has_quotas {
+            assert_eq!(claim_with_quotas(&outbox, &[], &[]).await, "");
+        }
+        outbox.sweep(sweeping(9, std::time::Duration::ZERO)).await.unwrap();
+        let left = site.number(&postponed).await;
+        let claimed = if has_quotas {
+            claim_with_quotas(&outbox, &[], &[]).await
+        } else {
+            ids(&claim(&outbox, 9).await).join(" ")
+        };
+        (left, claimed)
+    };
+
+    for (has_quotas, change) in [
+        (false, "UPDATE outbox_event SET status = 'DISCARDED'"),
+        (true, "UPDATE outbox_event SET status = 'SENT'"),
+        (false, "UPDATE outbox_event SET lease_token = '00000000000000000000000000000001'"),
+        (true, "DELETE FROM outbox_event"),
+    ] {
+        site.run("DELETE FROM outbox_event").await;
+        let [dead, paid, shipped] = ["dead", "paid", "shipped"].map(|id| OrderedRow::new(id, "1"));
+        site.append(&[dead.status("DEAD"), paid, shipped], 0, false).await;
+        assert_eq!(claim(&site.outbox().await.ordered(BLOCK), 9).await.deferred, 2);
+        assert_eq!(sweep_and_claim(has_quotas).await, (2, String::new()), "{change}");
+
+        site.run(&format!("{change} WHERE event_id = 'dead'")).await;
+
+        assert_eq!(sweep_and_claim(has_quotas).await.1, "paid shipped", "{change}");
+    }
+}
+
+async fn a_crowd_of_followers_is_postponed_together_and_hides_no_newer_event(place: Place) {
+    let site = Site::ordered(place, PayloadColumn::Json).await;
+    site.append(&[OrderedRow::new("dead", "1").status("DEAD")], 0, false).await;
+    let followers = crate::ordered::rows(1, 2_500).into_iter().map(|row| row.due_in_millis(-60_000));
+    site.append(&followers.collect::<Vec<_>>(), 1, false).await;
+    site.update(&format!("available_at = {} WHERE event_id = '1-00100'", site.at(DAY_MILLIS))).await;
+    site.append(&[OrderedRow::new("healthy", "2")], 2_501, false).await;
+    let outbox = site.outbox().await.ordered(BLOCK);
+
+    let [first, second, third] = [claim(&outbox, 9).await, claim(&outbox, 9).await, claim(&outbox, 9).await];
+
+    assert_eq!((first.deferred, ids(&second)), (2_000, vec!["healthy"]));
+    assert_eq!(
+        first.deferred + second.deferred + third.deferred,
+        2_499,
+        "the scheduled event is not written"
+    );
 }
 
 async fn a_minimal_table_postpones_followers_briefly(place: Place) {

@@ -67,6 +67,7 @@ mod foreign_schemas;
 mod handlers;
 mod idempotent_requests;
 mod inbox;
+mod lanes;
 mod lost_commits;
 mod markers;
 mod migrations;

@@ -73,7 +73,7 @@ pub async fn a_valid_lease_is_not_swept<F: StoreFixture>(kind: F::Kind) {
     assert_eq!(settle(&fixture.store(), vec![sent(claim)]).await, [Settled::Applied]);
 }
 
-/// A sweep marks a row DEAD only if it has no attempts left, is old enough and was swept before.
+/// A sweep marks a row DEAD only if it has no attempts left, is old enough and was swept twice before.
 pub async fn a_row_swept_again_and_again_goes_dead_at_the_attempts_cap<F: StoreFixture>(kind: F::Kind) {
     let fixture = with_rows::<F>(kind, [NewRow { attempts: 2, ..NewRow::new("killer") }]).await;
     let policy = SweepRequest { attempts_max: 4, ..sweeping(10, Duration::ZERO) };
@@ -141,6 +141,20 @@ pub async fn a_row_swept_once_is_claimed_with_others<F: StoreFixture>(kind: F::K
 
     assert_eq!(claimed.claims.len(), 2);
     assert!(claimed.claims.into_iter().all(|claim| !is_suspected(claim)));
+}
+
+pub async fn an_earlier_failure_does_not_count_as_a_crash<F: StoreFixture>(kind: F::Kind) {
+    let fixture = with_rows::<F>(kind, [NewRow { attempts: 50, ..NewRow::new("failed") }]).await;
+    crash_on(&fixture, "failed").await;
+
+    let claim = claim(&fixture.store(), 10).await.claims.pop().expect("the row is due");
+    fixture.expire_lease("failed").await;
+    let request = SweepRequest { min_age_before_dead: Duration::ZERO, ..sweeping(10, DELAY) };
+    let swept = sweep_as(&fixture.store(), request).await;
+
+    // Without `last_outcome`, the table shows only the last crash.
+    let is_blamed = !fixture.capabilities().keeps_outcome;
+    assert_eq!((is_suspected(claim), swept.dead), (is_blamed, u32::from(is_blamed)));
 }
 
 /// Claiming a suspected poison message alone keeps it from affecting other rows if it crashes the relay.

@@ -174,10 +174,8 @@ impl Table {
             self.watched.extract_if(.., |(at, _)| *at <= now).map(|(_, id)| id).collect();
         to_check.extend(quotas.iter().flat_map(|quotas| &quotas.finished).map(number));
         for id in to_check {
-            let first = self.chain(id).next().filter(|first| !self.waiting(now, *first).held);
-            if let Some(first) =
-                first.filter(|first| self.rows[*first].was_postponed && self.rows[*first].due_at > now)
-            {
+            let first = self.chain(id).next().filter(|first| self.waiting(now, *first).is_only_postponed());
+            if let Some(first) = first.filter(|first| self.rows[*first].due_at > now) {
                 self.postpone(first, now, true);
             }
         }
@@ -206,6 +204,11 @@ impl Table {
             let delay = Duration::from_micros(micros.unsigned_abs());
             ids.iter().for_each(|id| self.postpone(parse(id), now.plus(delay), delay >= WOKEN_DELAY));
             deferred += ids.len();
+        }
+        if let Some(first) = plan.crowding_follower.as_ref().map(parse) {
+            let later: Vec<_> =
+                self.chain(first).filter(|id| *id > first && self.rows[*id].due_at <= now).collect();
+            later.iter().for_each(|id| self.postpone(*id, now.plus(WOKEN_DELAY), true));
         }
         self.watched.extend(
             plan.awaited_heads.iter().flat_map(|head| [now, now.plus(WATCH)].map(|at| (at, parse(head)))),

@@ -20,6 +20,7 @@ use super::situations::Met;
 use super::table::parse_id;
 
 pub(super) const SWEPT: &str = "swept";
+const SUSPECT: &str = "suspect";
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Retry {
@@ -47,7 +48,7 @@ impl Retry {
 
     /// Returns whether the event may have crashed a relay, and so must be claimed alone.
     fn is_suspect(&self) -> bool {
-        self.attempts >= 2 && self.outcome == SWEPT
+        self.outcome == SUSPECT
     }
 }
 
@@ -171,14 +172,15 @@ impl Environment {
         let mut swept = Swept::default();
         for (id, retry) in expired {
             let is_old = now.since(retry.created_at) >= request.min_age_before_dead;
-            if retry.attempts >= request.attempts_max && is_old && retry.outcome == SWEPT {
+            if retry.attempts >= request.attempts_max && is_old && retry.is_suspect() {
                 self.change_retry(Actor::Store, id, Status::Dead, SWEPT);
                 self.log
                     .met
                     .meet_if(self.history.kind(retry.content) == Kind::Crashing, Met::CrashingEventDead);
                 swept.dead += 1;
             } else {
-                self.change_retry(Actor::Store, id, Status::New, SWEPT).due = now.plus(request.delay);
+                let outcome = if retry.is_suspect() || retry.outcome == SWEPT { SUSPECT } else { SWEPT };
+                self.change_retry(Actor::Store, id, Status::New, outcome).due = now.plus(request.delay);
                 swept.returned += 1;
             }
         }

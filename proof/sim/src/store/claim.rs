@@ -17,7 +17,7 @@ use crate::require;
 use crate::trace::Actor;
 use crate::world::situations::Met;
 
-use super::row::SWEPT;
+use super::row::{SUSPECT, SWEPT};
 use super::{Claimer, DEAD_DELAY, Row, RowKind, SimStore, Status};
 
 /// The rows selected for one claim.
@@ -235,11 +235,11 @@ impl SimStore {
         for row in self.rows.iter_mut().filter(expired).take(request.limit as usize) {
             log.met.meet_if(row.leased_until > log.now, Met::LiveLeaseSwept);
             row.token = None;
-            let swept_before = row.outcome == SWEPT;
-            row.outcome = SWEPT;
+            let was_suspect = row.suspect();
+            row.outcome = if was_suspect || row.outcome == SWEPT { SUSPECT } else { SWEPT };
             let age = now.since(row.created_at);
 
-            if row.attempts >= request.attempts_max && age >= request.min_age_before_dead && swept_before {
+            if row.attempts >= request.attempts_max && age >= request.min_age_before_dead && was_suspect {
                 require!(
                     log,
                     "I10",

@@ -103,7 +103,7 @@ impl SimStore {
     ) -> Option<Vec<(String, Held)>> {
         let token = request.token().bits();
         let by = Claimer::Leader(leader_token);
-        let is_read = |row: &Row| mode == FetchMode::Read && row.outcome != SWEPT;
+        let is_read = |row: &Row| mode == FetchMode::Read && row.outcome != SWEPT && !row.suspect();
         if !self.admits(log.now, by) && rows.iter().any(|&number| !is_read(&self.rows[number])) {
             return None;
         }

@@ -11,8 +11,8 @@ use crate::world::DESTINATIONS;
 
 /// The `last_outcome` of a row whose lease expired.
 pub(super) const SWEPT: &str = "swept";
-/// Number of attempts from which a swept row is a suspected poison message.
-const SUSPECT_ATTEMPTS: u32 = 2;
+/// The `last_outcome` of a row whose lease expired twice in a row.
+pub(super) const SUSPECT: &str = "suspect";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
@@ -183,7 +183,7 @@ impl Row {
 
     /// Returns true if the row may have crashed the last relay that held it and must be claimed alone.
     pub fn suspect(&self) -> bool {
-        self.attempts >= SUSPECT_ATTEMPTS && self.outcome == SWEPT
+        self.outcome == SUSPECT
     }
 
     /// Returns true if the broker can never accept this event.

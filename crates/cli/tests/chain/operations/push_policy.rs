@@ -104,7 +104,6 @@ async fn followers_are_postponed_once_and_woken_by_their_predecessor(database: D
         "SELECT COUNT(*) FROM outbox_event WHERE event_id <> 'head' AND available_at = locked_until";
     deployment.until(WAIT_LIMIT, postponed, 20).await;
 
-    // The start of a relay wakes all followers, so the head's first attempts may not pass this check.
     let due_times =
         "SELECT CAST(available_at AS CHAR(40)) FROM outbox_event WHERE event_id <> 'head' ORDER BY event_id";
     let is_unchanged = async || {
@@ -147,7 +146,36 @@ async fn a_lease_is_renewed_until_its_relay_is_killed(database: Database) {
     until_pushed(&deployment, &handler, HANG, 2).await;
 }
 
+/// Thirty suspects would fill the page of a claim.
+async fn suspects_are_called_one_at_a_time_and_stop_no_other_event(database: Database) {
+    for relay in ["", "mode = 'competing'", "mode = 'exclusive'"] {
+        if relay.contains("exclusive") && matches!(database, Database::Sqlite) {
+            continue;
+        }
+        let handler = Handler::start().await;
+        let deployment = Deployment::new(database, Broker::Embedded).await;
+        deploy(&deployment, &handler, &format!("publish_deadline_seconds = 600\n{relay}"), "");
+        let suspects = format!(
+            "INSERT INTO outbox_event (event_id, event_type, payload, attempts, last_outcome)
+             SELECT n, 'Mail', '{HANG}', 2, 'suspect' FROM numbers"
+        );
+        deployment.run(&format!("{} {suspects}", numbers_table(30))).await;
+        let _program = Child::start("run", &deployment.config, &[]);
+        until_pushed(&deployment, &handler, HANG, 1).await;
+
+        deployment.insert_event_of(1, "new", "Mail", "[1]").await;
+        deployment.run("INSERT INTO outbox_event (event_id, event_type, payload, attempts) VALUES ('retry', 'Mail', '[2]', 3)").await;
+        deployment.until_sent(WAIT_LIMIT, 2).await;
+
+        let untouched = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_outcome = 'suspect'";
+        assert_eq!((deployment.number(untouched).await, handler.exchanges().len()), (29, 3), "{relay}");
+        handler.fix();
+        deployment.until_sent(WAIT_LIMIT, 32).await;
+    }
+}
+
 on_each_database! {
+    suspects_are_called_one_at_a_time_and_stop_no_other_event
     a_backlog_is_not_claimed_and_hides_no_other_event
     the_newest_event_goes_first_after_a_timeout
     followers_are_postponed_once_and_woken_by_their_predecessor

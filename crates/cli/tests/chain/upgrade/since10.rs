@@ -24,7 +24,7 @@ pub async fn only_the_dead_letter_of_ordered_mode_blocks_its_aggregate(upgrade: 
     assert_eq!(upgrade.effects().await, upgrade.ids(is_free));
 
     run_command(&["dead", "requeue", "--all", "--yes"], &deployment.config).assert_success();
-    // The relay would look at the blocked events again only after half a minute.
+    // The relay would look at the blocked events again only at its next scan.
     let waiting = "event_id IN ('b2-blocked', 'b3-blocked', 'c1-scheduled')";
     deployment.run(&format!("UPDATE outbox_event SET available_at = {{now}} WHERE {waiting}")).await;
     until_effects_include(&upgrade, &upgrade.ids(|_| true)).await;

@@ -87,7 +87,7 @@ pub async fn each_task_continues_with_its_count_of_runs_and_its_idempotency_key(
     for id in ["charge-declined", "d1-declined", "g1-flaky"] {
         run_command(&["dead", "requeue", id], &deployment.config).assert_success();
     }
-    // The relay would look at this event again only after half a minute.
+    // The relay would look at this event again only at its next scan.
     deployment.run("UPDATE outbox_event SET available_at = {now} WHERE event_id = 'd2-blocked'").await;
     assert_effects(0, &[&AFTER_BACKOFF[..], &AFTER_REQUEUE].concat()).await;
 

@@ -265,6 +265,10 @@ impl<D: RandomSource> Relay<D> {
                 quotas.chain_rows.max(http.average.map_or(1, |average| calls_within(span, average)));
             quotas.destinations.insert(name.clone(), quota);
         }
+        if self.has_suspect_call() {
+            quotas.except.push(Lane::of_suspects());
+            quotas.has_backlog = true;
+        }
         quotas.except.sort_unstable();
         (quotas, refill_rows)
     }

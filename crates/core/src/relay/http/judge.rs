@@ -20,6 +20,7 @@ use crate::failure::FailureReason;
 use crate::failure::reason::{HANDLER_SLOW, NO_RESPONSE};
 use crate::lease::{Pending, PublishId};
 use crate::outcome::{FailedAnswer, FailureKind, Outcome, UnknownReason};
+use crate::ports::PublishMode;
 use crate::relay::destination::InFlight;
 use crate::relay::failures::circuit::capped_retry_after;
 use crate::relay::failures::recall::Waits;
@@ -151,6 +152,9 @@ impl<D: RandomSource> Relay<D> {
         let settlements = self.queued_settlements;
         let unroutable = self.retry_policy(&publish.pending.event, name).unroutable;
         self.lane_claims.has_freed_slot = true;
+        if publish.mode == PublishMode::Quarantine {
+            self.suspect_settled_with = Some(settlements + 1);
+        }
         let http = self.http(name);
         let call = http.calls[&id].clone();
         if call.kept_until.is_none() {

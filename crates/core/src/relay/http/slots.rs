@@ -6,7 +6,6 @@ use crate::call_size::check_event;
 use crate::lease::{Claim, PublishId};
 use crate::ports::PublishMode;
 use crate::relay::Relay;
-use crate::relay::destination::DestinationState;
 use crate::route::{DestinationName, Route};
 use crate::safeguard::Safeguard;
 use crate::time::{Monotonic, RandomSource};
@@ -121,14 +120,13 @@ impl<D: RandomSource> Relay<D> {
     pub(crate) fn start_calls(&mut self, now: Monotonic, name: &DestinationName) {
         let window_bytes = self.settings.window_bytes;
         while let destination = self.destination(name)
-            && !destination.is_quarantining()
             && !destination.circuit.is_unavailable()
             && let Some(position) = destination.policy.http_mut().next_call(now)
             && (destination.in_flight.is_empty()
                 || destination.in_flight_weight + destination.waiting[position].0.weight() <= window_bytes)
             && let Some((claim, route)) = destination.dequeue_at(position)
         {
-            self.start_call(now, claim, route, PublishMode::Window);
+            self.start_call(now, claim, route);
         }
 
         let wait_max = (QUEUE_SPANS_MAX * self.claim_span()).min(self.settings.lease / 2);
@@ -160,30 +158,18 @@ impl<D: RandomSource> Relay<D> {
         self.push_settlement(now, claim.release(delay, why));
     }
 
-    /// Starts one call and returns its id. Returns `None` if the row is released instead.
-    pub(crate) fn start_call(
-        &mut self,
-        now: Monotonic,
-        claim: Claim,
-        route: Route,
-        mode: PublishMode,
-    ) -> Option<PublishId> {
+    /// Starts one call, unless its row has to be released.
+    fn start_call(&mut self, now: Monotonic, claim: Claim, route: Route) {
         let name = &route.destination.clone();
         let lane = self.lane_of(name, &claim);
-        let claim = self.release_if_running(now, name, claim)?;
-
-        // Only a suspected poison message gets here without a check of its type and the slots.
-        let DestinationState { policy, circuit, .. } = self.destination(name);
-        let http = policy.http_mut();
+        let Some(claim) = self.release_if_running(now, name, claim) else { return };
+        let http = self.http(name);
         let gate = http.gate(now, &http.types[&lane.event_type], lane.is_retry);
-        if gate == Gate::Nothing || circuit.is_unavailable() || http.calls.len() >= http.limits.window {
-            self.release_unstarted(now, name, &lane, claim, SLOW_RETRY_INTERVAL);
-            return None;
-        }
 
-        let claim = self.admit_to_route(now, claim, &route)?;
+        let Some(claim) = self.admit_to_route(now, claim, &route) else { return };
         let event = claim.event.id.clone();
-        let id = self.start_publish(now, claim, route, mode)?;
+        let mode = if claim.suspect { PublishMode::Quarantine } else { PublishMode::Window };
+        let Some(id) = self.start_publish(now, claim, route, mode) else { return };
 
         let http = self.http(name);
         http.probes = http.probes.wrapping_add((gate == Gate::Probe).into());
@@ -192,6 +178,5 @@ impl<D: RandomSource> Relay<D> {
             http.health_mut(&lane).next_slow_retry = now.plus(SLOW_RETRY_INTERVAL);
         }
         http.calls.insert(id, Call { event, lane, started: now, kept_until: None });
-        Some(id)
     }
 }

@@ -35,7 +35,7 @@ impl<D: RandomSource> Relay<D> {
     pub(crate) fn has_capacity(&self) -> bool {
         let held_bytes = self.held_bytes();
         let RelaySettings { batch_bytes, held_bytes: held_bytes_max, .. } = self.settings;
-        // A suspected poison message is published while the relay holds no other row.
+        // A suspected poison message goes to a broker while the relay holds no other row of a broker.
         let has_suspect = self.alone.is_some() || self.alone_publish.is_some();
         let draining = self.phase != RelayPhase::Running && !Safeguard::NoClaimInDrain.is_disabled_by_test();
         let claiming = self.claiming && !Safeguard::OneClaim.is_disabled_by_test();
@@ -189,7 +189,7 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// Queues a claimed row for its destination. Releases it instead during shutdown, or if it has no route. A
-    /// *suspect*, a row whose lease has expired twice, may crash relays, so it is set aside to be published alone.
+    /// *suspect*, a row whose lease has expired twice, may crash relays, so the relay holds only one at a time.
     pub(crate) fn route_claim(&mut self, now: Monotonic, claim: Claim) {
         if self.phase != RelayPhase::Running {
             return self.push_settlement(now, claim.release(Duration::ZERO, ""));
@@ -206,10 +206,13 @@ impl<D: RandomSource> Relay<D> {
             Ok(route) if !claim.suspect || Safeguard::SuspectAlone.is_disabled_by_test() => {
                 self.queue_claim(now, claim, route);
             }
-            Ok(route) if self.alone.is_none() => self.alone = Some((claim, route)),
-            Ok(_) => {
+            Ok(_) if self.alone.is_some() || self.has_suspect_call() => {
                 self.push_settlement(now, claim.release(Duration::ZERO, FailureReason::AnotherSuspectFirst));
             }
+            Ok(route) if self.destinations[&route.destination].policy.is_broker() => {
+                self.alone = Some((claim, route));
+            }
+            Ok(route) => self.queue_claim(now, claim, route),
         }
     }
 

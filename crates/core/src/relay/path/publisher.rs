@@ -4,10 +4,11 @@
 //! circuit breaker allow. Under either policy, the route's circuit must also admit the row, and enough of the lease
 //! must remain. Otherwise the row is released, so that it can be claimed again later.
 //!
-//! A suspected poison message is published in *quarantine*: alone, so that a failure can be attributed to it.
+//! A suspected poison message goes to a broker in *quarantine*: alone, so that a failure can be attributed to it.
 
 use crate::lease::{Claim, Pending, Publish, PublishId, PublishLimits};
 use crate::ports::{PublishMode, Readiness};
+use crate::relay::destination::DestinationState;
 use crate::relay::{Command, Relay, Report};
 use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
@@ -22,9 +23,12 @@ impl<D: RandomSource> Relay<D> {
         self.publish_alone(now);
     }
 
-    /// Publishes a row whose lease expired twice, once the relay holds no other row.
+    /// Publishes a row whose lease expired twice, once the relay holds no other row. It does not wait for HTTP calls and
+    /// their followers, which can take minutes.
     fn publish_alone(&mut self, now: Monotonic) {
-        if self.held() != 1 {
+        let http = self.destinations.values().filter(|destination| !destination.policy.is_broker());
+        let calls: usize = http.map(DestinationState::held_rows).sum();
+        if self.held() != 1 + calls + self.chains.rows() {
             return;
         }
         let Some((claim, route)) = self.alone.take() else { return };

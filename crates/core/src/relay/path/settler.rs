@@ -77,6 +77,7 @@ impl<D: RandomSource> Relay<D> {
         // `alone` is a suspected poison message, which is published only once all other rows are settled.
         let would_delay_work = would_delay_rows && !self.has_queued_calls()
             || self.alone.is_some()
+            || self.suspect_settled_with.is_some()
             || self.settle_backoff.is_failing();
         let is_leaving = self.phase != RelayPhase::Running || self.handover.standby().is_some();
         if would_delay_work || is_leaving || !self.unsettled.is_empty() {

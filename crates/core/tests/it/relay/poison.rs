@@ -1,10 +1,11 @@
-//! A row whose lease expired twice is a suspected poison message, and is published alone.
+//! A row whose lease expired twice is a suspected poison message, and is published to a broker alone.
 
 use consign_core::ports::PublishMode;
-use consign_core::relay::RelaySettings;
+use consign_core::relay::{Input, RelaySettings};
+use consign_core::route::{DestinationName, Limits};
 use consign_core::settle::{Settled, Transition};
 
-use crate::harness::{Harness, confirmed, refused, row, seconds, timed_out};
+use crate::harness::{Harness, confirmed, refused, routes, row, seconds, timed_out};
 
 #[test]
 fn a_twice_swept_row_is_published_alone_in_quarantine() {
@@ -49,6 +50,49 @@ fn nothing_is_claimed_while_a_twice_swept_row_is_held() {
 
     harness.complete("killer", confirmed());
     assert_eq!(harness.claims.len(), 1);
+}
+
+/// Returns a relay with the broker `a` and the HTTP destination `api`.
+fn with_http() -> Harness {
+    let mut harness = Harness::new(RelaySettings::default(), &["a", "api"]);
+    let limits = Limits { window: 8, deadline: seconds(600) };
+    let routes = routes(&["a", "api"]).with_limits(DestinationName::new("api"), limits);
+    harness.feed(Input::Reconfigure(Box::default(), routes));
+    // The pending claim was made for two brokers.
+    harness.claimed([]);
+    harness
+}
+
+#[test]
+fn a_twice_swept_row_waits_for_no_http_call() {
+    for destination in ["a", "api"] {
+        let mut harness = with_http();
+        harness.claimed([row("long", "api")]);
+
+        harness.claimed([row("killer", destination).swept_twice()]);
+
+        assert_eq!(harness.in_flight_ids(), ["long", "killer"]);
+    }
+}
+
+#[test]
+fn claims_leave_out_other_suspects_until_the_result_of_a_suspects_call_is_written() {
+    let leaves_suspects = |harness: &mut Harness| {
+        harness.wait_for_claim();
+        harness.claims[0].quotas.as_ref().unwrap().leaves_suspects()
+    };
+    let mut harness = with_http();
+    harness.claimed([row("killer", "api").swept_twice()]);
+    assert!(leaves_suspects(&mut harness));
+
+    harness.claimed([row("healthy", "api")]);
+    assert_eq!(harness.in_flight_ids(), ["killer", "healthy"]);
+    harness.complete("killer", confirmed());
+    assert!(leaves_suspects(&mut harness), "a crash would still be blamed on the row");
+
+    harness.settle_all();
+    harness.claimed([]);
+    assert!(!leaves_suspects(&mut harness));
 }
 
 /// If a store returns two such rows, the second must not be stuck until its lease expires.

@@ -256,8 +256,8 @@ impl DueTimeFetch {
         let limit = request.limit.saturating_add(u32::try_from(excluded).unwrap_or(u32::MAX));
         let found = if let Some(quotas) = &request.quotas {
             let render = |file, flags: &[_]| prepared.render(file, flags.iter().copied());
-            let lanes = LaneQuery { quotas, files: [LEADER_SELECT, LEADER_RESUME], render: &render, limit };
-            table.select_lanes.find(session, prepared, &self.bookmark, lanes).await?
+            let lanes = LaneQuery { quotas, file: LEADER_SELECT, render: &render, limit };
+            table.select_lanes.find(session, prepared, lanes, LEADER_RESUME, &self.bookmark).await?
         } else {
             let select = |text: &_| query(text).set("limit", limit);
             find(session, prepared, table.select_ids.each_ref(), &self.bookmark, select).await?

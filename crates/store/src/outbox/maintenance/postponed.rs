@@ -38,6 +38,8 @@ pub struct Scan {
     /// The due time and id of the last row read.
     after: Option<(String, String)>,
     ended: bool,
+    /// Whether some match was not a marked follower (`ordered/followers.rs`).
+    has_unmarked_match: bool,
 }
 
 impl Scan {
@@ -77,7 +79,7 @@ impl<D: Backend> Outbox<D> {
     }
 
     /// Like [`Self::wake`], for the events of all destinations that are not `paused`. That includes destinations
-    /// which the config no longer has.
+    /// which the config no longer has. Every start of a relay calls this, so it wakes marked followers only with other events.
     pub async fn wake_except(
         &self,
         paused: &[DestinationName],
@@ -117,6 +119,10 @@ impl<D: Backend> Outbox<D> {
             }
         }
 
+        if is_except && !scan.has_unmarked_match {
+            return Ok(None);
+        }
+
         let names = &prepared.names;
         let shape = &prepared.shape;
         let update = Sql::with_flags(self.dialect(), EVENT_RETRY, names, shape, prepared.table_flags());
@@ -154,11 +160,13 @@ impl<D: Backend> Outbox<D> {
         // The query also returns the rows that do not match (`chosen` is false), so that the scan moves past them.
         let read = |row: &Row| {
             let chosen = row.get::<bool>("chosen")?.then_some(row.get::<Option<i64>>("place")?);
-            Ok((prepared.ids.find(row, "event_id")?, row.get::<Option<String>>("due_at")?, chosen))
+            let is_marked: bool = row.get("is_marked")?;
+            Ok((prepared.ids.find(row, "event_id")?, row.get::<Option<String>>("due_at")?, chosen, is_marked))
         };
         let rows = self.store().list(select, read).await?;
-        scan.after = rows.iter().rev().find_map(|(id, due_at, _)| due_at.clone().zip(id.clone()));
+        scan.after = rows.iter().rev().find_map(|(id, due_at, ..)| due_at.clone().zip(id.clone()));
         scan.ended = rows.len() < PAGE_ROWS as usize || scan.after.is_none();
-        Ok(rows.into_iter().filter_map(|(id, _, chosen)| chosen.zip(id)).collect())
+        scan.has_unmarked_match |= rows.iter().any(|(.., chosen, is_marked)| chosen.is_some() && !is_marked);
+        Ok(rows.into_iter().filter_map(|(id, _, chosen, _)| chosen.zip(id)).collect())
     }
 }

@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use consign_core::chain_plan::{
@@ -30,15 +31,21 @@ use crate::driver::unit::UnitError;
 use crate::flag::Flag;
 use crate::outbox::order::OrderSettings;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::relay::claim::{RowHistory, SUSPECT_ATTEMPTS, decode_row, mark};
+use crate::outbox::relay::claim::{RowHistory, decode_row, mark};
 use crate::outbox::relay::duplicate_ids::{self, POSTPONEMENT};
+use crate::outbox::relay::lanes::LaneQuery;
 use crate::outbox::relay::rejected_rows::SkippedIds;
 use crate::outbox::row::StoredRow;
+use crate::statement::padded;
 use crate::table::numbers::count;
 use crate::table::numbers::micros;
 
 /// Maximum number of chains that one statement reads.
 const CHAINS_MAX: usize = 32;
+/// The most followers that a claim postpones beyond its page. Other events wait for that update.
+const LATER_FOLLOWERS_MAX: u32 = 2_000;
+/// The most rows that one statement postpones.
+const POSTPONED_MAX: usize = 4_096;
 /// A row with a shorter delay was never scheduled; see `@is_scheduled` in `ordered_macros.sql`.
 const SCHEDULE_MIN: Duration = Duration::from_secs(10);
 
@@ -132,6 +139,11 @@ impl OrderedClaim {
         mark(session, &self.prepared, request, &ids, self.leader_token).await?;
 
         // Postpone blocked rows, so that they do not fill the next page.
+        if let Some(first) = &plan.crowding_follower
+            && let Some(ids) = plan.deferred.values_mut().find(|ids| ids.contains(first))
+        {
+            self.add_later_followers(session, first, ids, limits.page).await?;
+        }
         for (delay, ids) in &plan.deferred {
             deferred += self.defer(session, *delay, ids).await?;
         }
@@ -164,12 +176,36 @@ impl OrderedClaim {
 
         let wanted: Vec<_> = self.to_check.iter().map(|id| (id.clone(), 1)).collect();
         let firsts = self.chains(session, &wanted).await?.into_values().flatten();
-        let is_free = |row: &Waiting| row.was_postponed && row.wait_micros > 0 && !row.held;
+        let is_free = |row: &Waiting| row.is_only_postponed() && row.wait_micros > 0;
         let ids: Vec<String> =
             firsts.filter(is_free).map(|row| row.id).collect::<BTreeSet<_>>().into_iter().collect();
         let locked = self.lock_ids(session, &ids).await?;
         let wake = query(&followers.wakes[1]).list("ids", locked.iter().map(|id| self.prepared.ids.bind(id)));
         wake.execute(session).await?;
+        Ok(())
+    }
+
+    /// Adds the due rows behind the follower `first` to `ids`, the rows that are postponed with it.
+    async fn add_later_followers(
+        &self,
+        session: &mut Session<'_>,
+        first: &str,
+        ids: &mut Vec<String>,
+        page_rows: usize,
+    ) -> Result<(), UnitError> {
+        let Some(followers) = &self.statements.followers else { return Ok(()) };
+        let id_column = &self.prepared.ids;
+        let select =
+            query(&followers.later).set("id", id_column.bind(first)).set("limit", LATER_FOLLOWERS_MAX);
+        let before = ids.len();
+        for row in select.fetch_all(session).await? {
+            if row.get::<bool>("is_due")? {
+                ids.extend(id_column.find(&row, "event_id")?);
+            }
+        }
+        ids.sort_unstable();
+        ids.dedup();
+        self.watch.has_found_crowd.store(ids.len() > before + page_rows, Ordering::Relaxed);
         Ok(())
     }
 
@@ -215,8 +251,12 @@ impl OrderedClaim {
     /// Locks the NEW rows that no other transaction has locked, and returns their ids.
     async fn lock_ids(&self, session: &mut Session<'_>, ids: &[String]) -> Result<Vec<String>, UnitError> {
         let id_column = &self.prepared.ids;
-        let select = query(&self.statements.defer_lock).list("ids", ids.iter().map(|id| id_column.bind(id)));
-        let rows = select.fetch_all(session).await?;
+        let mut rows = Vec::new();
+        for ids in ids.chunks(POSTPONED_MAX) {
+            let select =
+                query(&self.statements.defer_lock).cases("ids", padded(ids).map(|id| id_column.bind(id)));
+            rows.append(&mut select.fetch_all(session).await?);
+        }
         Ok(rows.iter().map(|row| id_column.read(row, 0)).collect::<Result<_, _>>()?)
     }
 
@@ -253,23 +293,27 @@ impl OrderedClaim {
     ) -> Result<Vec<Waiting>, UnitError> {
         let statements = &*self.statements;
         let is_shared = partitions.is_some();
+        let limit = u32::try_from(limits.page + extra).unwrap_or(u32::MAX);
         let bind = |select: Query| {
-            let select =
-                select.set("partition_count", self.settings.partitions).set("partitions", partitions);
-            select.set("limit", i64::try_from(limits.page + extra).unwrap_or(i64::MAX))
+            select.set("partition_count", self.settings.partitions).set("partitions", partitions)
         };
-        let rows = match limits.quotas.filter(|quotas| quotas.is_filtered()) {
-            Some(quotas) => {
-                let render = |flags: &[_]| {
-                    statements.render_page(&self.prepared, &[flags, &[(Flag::SHARED, is_shared)]].concat())
-                };
-                statements.filtered_pages[usize::from(is_shared)].fetch(session, quotas, render, bind).await?
-            }
-            None => {
-                bind(query(if is_shared { &statements.page_shared } else { &statements.page }))
-                    .fetch_all(session)
-                    .await?
-            }
+        let reads_newest = self.watch.has_found_crowd.swap(false, Ordering::Relaxed);
+        let rows = if let Some(quotas) = limits.quotas.filter(|quotas| quotas.is_filtered() && !reads_newest)
+        {
+            let render = |file, flags: &[_]| {
+                statements.render(&self.prepared, file, &[flags, &[(Flag::SHARED, is_shared)]].concat())
+            };
+            let lanes = LaneQuery { quotas, file: statements.page_template.0, render: &render, limit };
+            statements.filtered_pages[usize::from(is_shared)]
+                .fetch(session, &self.prepared, lanes, &bind)
+                .await?
+        } else {
+            let text = match (reads_newest, is_shared) {
+                (true, _) => &statements.newest_pages[usize::from(is_shared)],
+                (false, true) => &statements.page_shared,
+                (false, false) => &statements.page,
+            };
+            bind(query(text)).set("limit", limit).fetch_all(session).await?
         };
 
         let due = |row: Waiting| Waiting {
@@ -373,14 +417,16 @@ impl OrderedClaim {
             Some(followers) if delay_micros > micros(SHORT_DELAY_MAX) => (&followers.defer, delay_micros),
             Some(_) | None => (&self.statements.defer, delay_micros.min(micros(DEAD_DELAY))),
         };
-        let update = query(text).list("ids", free.iter().map(|id| id_column.bind(id)));
-        update.set("delay", delay_micros).execute(session).await?;
+        for ids in free.chunks(POSTPONED_MAX) {
+            let update = query(text).cases("ids", padded(ids).map(|id| id_column.bind(id)));
+            update.set("delay", delay_micros).execute(session).await?;
+        }
         Ok(free.len())
     }
 
     /// Reads a row of a page or chain; `None` if its id or its head's id is unusable. The columns are
-    /// `event_id`, `head`, `held`, `dead`, `wait_micros`, `payload_bytes`, `attempts`, `swept`, `last_error`, `lane`
-    /// and `marked`.
+    /// `event_id`, `head`, `held`, `dead`, `wait_micros`, `payload_bytes`, `attempts`, `swept`, `suspect`,
+    /// `last_error`, `lane` and `marked`.
     fn decode_waiting_row(&self, row: &Row) -> Result<Option<Waiting>, sqlx::Error> {
         let ids = &self.prepared.ids;
         let (Some(id), Some(head)) = (ids.find(row, 0)?, ids.find(row, 1)?) else {
@@ -389,7 +435,7 @@ impl OrderedClaim {
         let flag = |place: usize| Ok::<_, sqlx::Error>(row.get::<Option<i64>>(place)? == Some(1));
         let attempts: i64 = row.get(6)?;
         let is_swept = flag(7)?;
-        let has_failed = match row.get::<Option<Vec<u8>>>(8)?.filter(|error| !error.is_empty()) {
+        let has_failed = match row.get::<Option<Vec<u8>>>(9)?.filter(|error| !error.is_empty()) {
             Some(error) => !FailureReason::parse(&String::from_utf8_lossy(&error)).is_postponement(),
             None => attempts > 0,
         };
@@ -401,10 +447,10 @@ impl OrderedClaim {
             // A row without a due time is never due.
             wait_micros: row.get::<Option<i64>>(4)?.unwrap_or(micros(DEAD_DELAY)),
             payload_bytes: row.get::<Option<i64>>(5)?.map_or(0, count),
-            suspect: attempts >= SUSPECT_ATTEMPTS && is_swept,
+            suspect: flag(8)?,
             has_failed: has_failed && !is_swept,
-            lane: Lane::from_stored(row.get(9)?),
-            was_postponed: flag(10)? && self.statements.followers.is_some(),
+            lane: Lane::from_stored(row.get(10)?),
+            was_postponed: flag(11)? && self.statements.followers.is_some(),
         }))
     }
 }

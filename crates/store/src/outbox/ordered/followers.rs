@@ -6,8 +6,11 @@
 //!
 //! - A claim *marks* each long postponement, by setting `locked_until` to the new due time. A table that cannot
 //!   hold this mark gets only short postponements.
-//! - Sweeps scan the events that are not due, one page per sweep. A marked event is woken if its head is due, or is
-//!   itself only a marked follower. Other rows are not written.
+//! - Sweeps scan the events that are not due, one page per sweep. A marked event is woken if no dead letter blocks it, and
+//!   its head is due, or is itself only a marked follower. Other rows are not written.
+//!
+//! The followers of a dead letter are postponed for an hour. The scan reads only statuses, so it does not matter which
+//! program ends the dead letter.
 //!
 //! A relay with HTTP destinations postpones their followers for an hour, whatever they wait for, and so writes each only
 //! once. When an event has ended, the relay's next claim wakes only the aggregate's next row, and a chain passes through
@@ -30,7 +33,7 @@ use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, query};
 use crate::table::introspection::TableShape;
 
-/// The longest postponement without a mark. It covers the delay behind a DEAD event, which a plan rounds up.
+/// The longest postponement without a mark. It covers `DEAD_DELAY`, which a plan rounds up.
 pub(super) const SHORT_DELAY_MAX: Duration = Duration::from_secs(32);
 /// The pause between two scans.
 const SCAN_INTERVAL: Duration = Duration::from_secs(15);
@@ -42,6 +45,8 @@ const PAGE_ROWS: u32 = 2_000;
 pub(super) struct FollowerStatements {
     /// Postpones and marks followers. The claim runs it.
     pub(super) defer: Sql,
+    /// Reads the rows behind a follower.
+    pub(super) later: Sql,
     pub(super) any: Sql,
     /// The second statement of each pair is for a relay that wakes only the first follower.
     pub(super) first_pages: [Sql; 2],
@@ -58,6 +63,9 @@ pub(super) struct FollowerWatch {
     checks: Mutex<Vec<(Instant, String)>>,
     /// Whether any claim has used this way of waking.
     is_used: AtomicBool,
+    /// Whether the last claim has postponed more followers than its page had. Further ones may still hide the newer events,
+    /// so the next claim reads the newest rows.
+    pub(super) has_found_crowd: AtomicBool,
 }
 
 impl FollowerWatch {

@@ -7,7 +7,7 @@
 //! 2. [`mark`] updates those that fit the request's limits.
 //! 3. [`into_claims`] reads the payloads that step 1 left out, and builds the claims.
 //!
-//! Ordered and exclusive mode reuse these steps. A row that has been swept after several attempts is a *suspect*:
+//! Ordered and exclusive mode reuse these steps. A row that has been swept twice in a row is a *suspect*:
 //! its publish may be what crashes relays, so it is claimed alone.
 
 use std::collections::{BTreeSet, HashMap};
@@ -37,9 +37,6 @@ use crate::outbox::relay::settle::inspect_own_rows;
 use crate::outbox::row::StoredRow;
 use crate::sql::{CLAIM_RESUME, CLAIM_SELECT};
 use crate::table::numbers::{count, micros};
-
-/// Number of earlier attempts from which a swept row is a suspected poison message.
-pub(crate) const SUSPECT_ATTEMPTS: i64 = 2;
 
 /// Runs a claim in one transaction, and returns its rows only after COMMIT.
 pub(in crate::outbox) fn claim(
@@ -76,8 +73,8 @@ async fn claim_in(
     let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
     let found = if let Some(quotas) = &request.quotas {
         let render = |file, flags: &[_]| prepared.render(file, flags.iter().copied());
-        let lanes = LaneQuery { quotas, files: [CLAIM_SELECT, CLAIM_RESUME], render: &render, limit };
-        prepared.claim_lanes.find(session, prepared, bookmark, lanes).await?
+        let lanes = LaneQuery { quotas, file: CLAIM_SELECT, render: &render, limit };
+        prepared.claim_lanes.find(session, prepared, lanes, CLAIM_RESUME, bookmark).await?
     } else {
         let texts = [&prepared.claim_select, &prepared.claim_resume];
         find(session, prepared, texts, bookmark, |text| query(text).set("limit", limit)).await?
@@ -198,8 +195,6 @@ impl DueRow {
     /// Returns `None` if the row's id is unusable.
     pub(in crate::outbox) fn read(row: &Row, prepared: &Prepared) -> Result<Option<Self>, sqlx::Error> {
         let Some(id) = prepared.ids.find(row, "event_id")? else { return Ok(None) };
-        let attempts: i64 = row.get("attempts")?;
-        let swept = row.get("swept")?;
         // The statement returns the size only if it left the payload out.
         let measured = row.get::<Option<i64>>("payload_bytes")?.map(count);
         let stored =
@@ -210,9 +205,8 @@ impl DueRow {
             id,
             stored,
             payload_bytes: measured.unwrap_or(whole),
-            swept,
-            // `attempts` already includes this claim.
-            suspect: attempts > SUSPECT_ATTEMPTS && swept,
+            swept: row.get("swept")?,
+            suspect: row.get("suspect")?,
             history: RowHistory::read(row, prepared)?,
             available_at: row.get("place")?,
         }))

@@ -1,11 +1,12 @@
 //! The query of a claim that has quotas for HTTP destinations (`core/src/lanes.rs`).
 //!
-//! A query that leaves out lanes has to step over their rows in the pending index. After a slow one, the relay therefore
-//! remembers how long the first row that it found had been due, and starts the next queries there. That is only a hint: a
-//! row that commits late, or was locked, is found by the next full scan, within [`HINT_LIFE_MAX`].
+//! A query that leaves out lanes has to step over their rows in the pending index. It therefore reads only a *window* of that
+//! index, and the next claim goes on from a cursor (`cursors.rs`). While the cursor passes through a backlog, each claim also
+//! reads the newest rows, so that a new event does not wait for it.
 
-use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+mod cursors;
+
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use consign_core::lanes::{Lane, Quotas};
@@ -14,39 +15,30 @@ use crate::driver::rendered::Sql;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::flag::Flag;
+use crate::operators::criteria::Position;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::relay::bookmark::Bookmark;
 use crate::outbox::relay::claim::find;
-use crate::sql::File;
+use crate::sql::{CLAIM_EDGE, File};
 use crate::statement::padded;
 use crate::table::numbers::{count, micros};
 
-/// A quicker scan leaves no hint.
-const QUICK_SCAN: Duration = Duration::from_millis(2);
-/// A hint is valid for this multiple of its scan's duration, so that full scans take a small part of the time.
-const HINT_LIFE_FACTOR: u32 = 32;
-const HINT_LIFE_MAX: Duration = Duration::from_secs(10);
-/// A query starts this much before its hint, for rows that commit late and for columns that store whole seconds.
-const MARGIN: Duration = Duration::from_secs(2);
-const HINTS_MAX: usize = 16;
+use cursors::{Cursors, Start};
+
+/// The rows of a window from the cursor.
+const WINDOW_ROWS: u32 = 10_000;
+/// The rows of the window that ends with the newest due row.
+const NEWEST_ROWS: u32 = 2_000;
 
 /// The variants of one statement, each rendered at its first use. The statement returns `lane` and `wait_micros`.
 #[derive(Debug, Default)]
 pub(crate) struct LaneStatement {
-    /// Indexed by the filter: none, `except`, `except` from a hint, and `newest`.
-    variants: [OnceLock<Sql>; 4],
-    /// Without a filter, from the bookmark.
-    resume: OnceLock<Sql>,
-    hints: Mutex<VecDeque<StartHint>>,
-}
-
-/// Outside the lanes in `except`, no row had been due for longer than `due_for` at the time `at`.
-#[derive(Debug)]
-struct StartHint {
-    except: Vec<Lane>,
-    at: Instant,
-    due_for: Duration,
-    expires: Instant,
+    /// Without a filter: from the oldest row, and from the bookmark.
+    unfiltered: [OnceLock<Sql>; 2],
+    /// With a filter, by [`Window::variant`].
+    filtered: [OnceLock<Sql>; Window::VARIANTS],
+    edges: [OnceLock<Sql>; Window::VARIANTS],
+    cursors: Cursors,
 }
 
 /// Binds the lanes of `@in_lanes`.
@@ -56,95 +48,188 @@ pub(in crate::outbox) fn bind_lanes(select: Query, lanes: &[Lane]) -> Query {
 
 /// Renders a statement with further flags.
 pub(in crate::outbox) type Render<'r> = dyn Fn(File, &[(Flag, bool)]) -> Sql + Send + Sync + 'r;
+/// Sets the parameters that only one statement has.
+type BindOwn<'b> = dyn Fn(Query) -> Query + Send + Sync + 'b;
 
 /// One query for due rows.
 #[derive(Clone, Copy)]
 pub(in crate::outbox) struct LaneQuery<'q> {
     pub quotas: &'q Quotas,
-    /// The statements of a full scan, and of one from the bookmark.
-    pub files: [File; 2],
+    pub file: File,
     pub render: &'q Render<'q>,
     pub limit: u32,
 }
 
+/// A range of the due rows in the pending index, and the direction in which a statement reads it.
+#[derive(Clone, Copy)]
+struct Window<'w> {
+    start: &'w Start,
+    /// The last row; `None` for the newest due one.
+    end: Option<&'w Position>,
+    is_newest_first: bool,
+}
+
+impl<'w> Window<'w> {
+    const VARIANTS: usize = 12;
+
+    const fn starting_at(start: &'w Start) -> Self {
+        Self { start, end: None, is_newest_first: false }
+    }
+
+    const fn newest_first(self) -> Self {
+        Self { is_newest_first: true, ..self }
+    }
+
+    fn variant(self) -> usize {
+        let start = match self.start {
+            Start::Oldest => 0,
+            Start::DueFor(_) => 1,
+            Start::After(_) => 2,
+        };
+        4 * start + 2 * usize::from(self.end.is_some()) + usize::from(self.is_newest_first)
+    }
+
+    const fn flags(self) -> [(Flag, bool); 4] {
+        [
+            (Flag::HINTED, matches!(self.start, Start::DueFor(_))),
+            (Flag::WINDOW_START, matches!(self.start, Start::After(_))),
+            (Flag::WINDOW_END, self.end.is_some()),
+            (Flag::NEWEST, self.is_newest_first),
+        ]
+    }
+
+    fn bind(self, select: Query, prepared: &Prepared) -> Query {
+        let select = match self.start {
+            Start::Oldest => select,
+            Start::DueFor(due_for) => select.set("due_for", micros(*due_for)),
+            Start::After(row) => {
+                select.set("due_at", &row.due_at).set("id", prepared.ids.bind(&row.event_id))
+            }
+        };
+        select
+            .set("last_due_at", self.end.map(|row| &row.due_at))
+            .set("last_id", self.end.map(|row| prepared.ids.bind(&row.event_id)))
+    }
+}
+
 impl LaneStatement {
-    /// Like [`find`], but a query that leaves out lanes does not use the bookmark.
+    /// Like [`find`], but a query that leaves out lanes does not use the bookmark, or its statement `resume`.
     pub(in crate::outbox) async fn find(
         &self,
         session: &mut Session<'_>,
         prepared: &Prepared,
+        lanes: LaneQuery<'_>,
+        resume: File,
         bookmark: &Bookmark,
-        LaneQuery { quotas, files: [scan, resume], render, limit }: LaneQuery<'_>,
     ) -> Result<Vec<Row>, UnitError> {
-        let bind = |select: Query| select.set("limit", limit);
-        if quotas.is_filtered() {
-            return Ok(self.fetch(session, quotas, |flags| render(scan, flags), bind).await?);
+        if lanes.quotas.is_filtered() {
+            return Ok(self.fetch(session, prepared, lanes, &|select| select).await?);
         }
-        let texts = [(&self.variants[0], scan), (&self.resume, resume)];
-        let texts = texts.map(|(text, file)| text.get_or_init(|| render(file, &[(Flag::LANES, true)])));
-        find(session, prepared, texts, bookmark, |text| bind(query(text))).await
+        let texts = [(&self.unfiltered[0], lanes.file), (&self.unfiltered[1], resume)];
+        let texts =
+            texts.map(|(text, file)| text.get_or_init(|| (lanes.render)(file, &[(Flag::LANES, true)])));
+        find(session, prepared, texts, bookmark, |text| query(text).set("limit", lanes.limit)).await
     }
 
-    /// Runs the variant for these quotas. `render` gets its flags, and `bind` sets the other parameters.
+    /// Returns due rows of the lanes that the quotas read. All come from one statement, and so from one snapshot.
     pub(in crate::outbox) async fn fetch(
         &self,
         session: &mut Session<'_>,
-        quotas: &Quotas,
-        render: impl FnOnce(&[(Flag, bool)]) -> Sql + Send,
-        bind: impl FnOnce(Query) -> Query + Send,
+        prepared: &Prepared,
+        lanes: LaneQuery<'_>,
+        bind_own: &BindOwn<'_>,
     ) -> Result<Vec<Row>, sqlx::Error> {
-        let began = Instant::now();
-        let is_newest = !quotas.newest.is_empty();
-        let is_except = !is_newest && !quotas.except.is_empty();
-        let hint = is_except.then(|| self.best_hint(began, &quotas.except)).flatten();
-
-        let flags = [
-            (Flag::LANES, true),
-            (Flag::NEWEST, is_newest),
-            (Flag::EXCEPT_LANES, is_except),
-            (Flag::HINTED, hint.is_some()),
-        ];
-        let variant = 3 * usize::from(is_newest) + usize::from(is_except) + usize::from(hint.is_some());
-        let select = query(self.variants[variant].get_or_init(|| render(&flags)));
-        let select = bind_lanes(select, if is_newest { &quotas.newest } else { &quotas.except });
-        let select = select.set("due_for", hint.map(|(due_for, _)| micros(due_for + MARGIN)));
-        let rows = bind(select).fetch_all(session).await?;
-
-        let took = began.elapsed();
-        if is_except && (hint.is_some() || took > QUICK_SCAN) {
-            // A due time of minus infinity has no distance, and so leaves no hint.
-            let wait: Option<i64> = rows.first().map_or(Ok(Some(0)), |row| row.get("wait_micros"))?;
-            let expires =
-                hint.map_or(began + (HINT_LIFE_FACTOR * took).min(HINT_LIFE_MAX), |(_, expires)| expires);
-            if let Some(due_for) = wait.map(|wait| Duration::from_micros(count(wait.saturating_neg())) + took)
-            {
-                self.add_hint(StartHint { except: quotas.except.clone(), at: began, due_for, expires });
+        let reader = WindowReader { statement: self, prepared, lanes, bind_own };
+        if !lanes.quotas.newest.is_empty() {
+            let start = reader.start_of_newest(session, Start::Oldest).await?;
+            let rows = reader.rows(session, Window::starting_at(&start).newest_first()).await?;
+            // If the lanes have only older rows, those go oldest first.
+            if !rows.is_empty() || matches!(start, Start::Oldest) {
+                return Ok(rows);
             }
         }
-        Ok(rows)
-    }
 
-    /// Returns for how long a row outside these lanes can have been due, and when that knowledge expires.
-    fn best_hint(&self, now: Instant, except: &[Lane]) -> Option<(Duration, Instant)> {
-        let mut hints = self.hints();
-        hints.retain(|hint| now < hint.expires);
-        let valid =
-            hints.iter().filter(|hint| hint.except.iter().all(|lane| except.binary_search(lane).is_ok()));
-        valid.map(|hint| (hint.due_for + now.duration_since(hint.at), hint.expires)).min()
-    }
+        let began = Instant::now();
+        let mut cursor = self.cursors.best(began, &lanes.quotas.except);
+        let start = cursor.start(began);
+        let edge = reader.edge(session, Window::starting_at(&start), WINDOW_ROWS).await?;
+        let window = Window { end: edge.as_ref().map(|(row, _)| row), ..Window::starting_at(&start) };
+        let rows = reader.rows(session, window).await?;
 
-    fn add_hint(&self, hint: StartHint) {
-        // No database can subtract an arbitrary span from its clock.
-        const DUE_FOR_MAX: Duration = Duration::from_hours(24 * 365);
-        let mut hints = self.hints();
-        hints.retain(|known| known.except != hint.except);
-        hints.truncate(HINTS_MAX - 1);
-        if hint.due_for < DUE_FOR_MAX {
-            hints.push_front(hint);
+        let Some((edge, due_for)) = edge else {
+            let due_for = rows.first().map_or(Ok(Duration::ZERO), time_due)?;
+            cursor.record_last_window(began, due_for);
+            self.cursors.keep(cursor);
+            return Ok(rows);
+        };
+        let stays = cursor.record_rows(began, rows.len(), lanes.limit as usize);
+        if !stays {
+            cursor.pass(began, edge.clone(), due_for);
         }
+        self.cursors.keep(cursor);
+        if stays {
+            return Ok(rows);
+        }
+
+        let start = reader.start_of_newest(session, Start::After(edge)).await?;
+        reader.rows(session, Window::starting_at(&start)).await
+    }
+}
+
+/// Runs the statements of one query.
+struct WindowReader<'r> {
+    statement: &'r LaneStatement,
+    prepared: &'r Prepared,
+    lanes: LaneQuery<'r>,
+    bind_own: &'r BindOwn<'r>,
+}
+
+impl WindowReader<'_> {
+    /// Reads the rows in `window`. Newest first, these are the lanes of [`Quotas::newest`].
+    async fn rows(&self, session: &mut Session<'_>, window: Window<'_>) -> Result<Vec<Row>, sqlx::Error> {
+        let LaneQuery { quotas, file, render, limit } = self.lanes;
+        let is_only = window.is_newest_first;
+        let filter = [(Flag::LANES, true), (Flag::ONLY_LANES, is_only), (Flag::EXCEPT_LANES, !is_only)];
+        let text = self.statement.filtered[window.variant()]
+            .get_or_init(|| render(file, &[&filter[..], &window.flags()].concat()));
+
+        // SQL has no empty list, and no row has this lane.
+        let none = [Lane::new(Some("/"), "", false)];
+        let listed: &[Lane] = if is_only { &quotas.newest } else { &quotas.except };
+        let select = bind_lanes(query(text), if listed.is_empty() { &none } else { listed });
+        (self.bind_own)(window.bind(select, self.prepared)).set("limit", limit).fetch_all(session).await
     }
 
-    fn hints(&self) -> MutexGuard<'_, VecDeque<StartHint>> {
-        self.hints.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Returns the row that follows `depth` others in `window`, and for how long it has been due.
+    async fn edge(
+        &self,
+        session: &mut Session<'_>,
+        window: Window<'_>,
+        depth: u32,
+    ) -> Result<Option<(Position, Duration)>, sqlx::Error> {
+        let text = self.statement.edges[window.variant()]
+            .get_or_init(|| (self.lanes.render)(CLAIM_EDGE, &window.flags()));
+        let select = window.bind(query(text), self.prepared).set("depth", depth);
+        let Some(row) = select.fetch_optional(session).await? else { return Ok(None) };
+
+        let due_for = time_due(&row)?;
+        let both = row.get::<Option<String>>("due_cursor")?.zip(self.prepared.ids.find(&row, "event_id")?);
+        Ok(both.map(|(due_at, event_id)| (Position { due_at, event_id }, due_for)))
     }
+
+    /// Returns where the newest [`NEWEST_ROWS`] begin, or `earliest` if fewer rows follow that.
+    async fn start_of_newest(
+        &self,
+        session: &mut Session<'_>,
+        earliest: Start,
+    ) -> Result<Start, sqlx::Error> {
+        let edge = self.edge(session, Window::starting_at(&earliest).newest_first(), NEWEST_ROWS).await?;
+        Ok(edge.map_or(earliest, |(row, _)| Start::After(row)))
+    }
+}
+
+/// Returns for how long a row has been due. A due time of minus infinity has no distance in SQL.
+fn time_due(row: &Row) -> Result<Duration, sqlx::Error> {
+    let wait: Option<i64> = row.get("wait_micros")?;
+    Ok(wait.map_or(Duration::MAX, |wait| Duration::from_micros(count(wait.saturating_neg()))))
 }

@@ -159,17 +159,17 @@ pub struct Expired {
     pub attempts: i64,
     /// Time since the row was created; `None` if it has no timestamp.
     pub age_micros: Option<i64>,
-    /// Whether the table shows that the previous claim expired too.
-    pub swept_before: bool,
+    /// Whether the two claims before this one expired too, so that the row was published as a suspected poison message.
+    pub was_suspect: bool,
 }
 
 impl Expired {
-    /// Returns whether the sweep marks the row DEAD. One expired lease is never enough: a crash expires all
+    /// Returns whether the sweep marks the row DEAD. Only a suspect is given up: a crash expires all
     /// rows of a relay, including those that exceeded their attempts only because their whole route is
     /// failing.
     pub fn is_given_up(&self, request: SweepRequest) -> bool {
         let old = self.age_micros.unwrap_or(0) >= micros(request.min_age_before_dead);
-        self.attempts >= i64::from(request.attempts_max) && old && self.swept_before
+        self.attempts >= i64::from(request.attempts_max) && old && self.was_suspect
     }
 }
 

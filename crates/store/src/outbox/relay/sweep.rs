@@ -62,7 +62,7 @@ async fn sweep_in(
         let expired = Expired {
             attempts: row.get("attempts")?,
             age_micros: row.get("age_micros")?,
-            swept_before: row.get("swept_before")?,
+            was_suspect: row.get("was_suspect")?,
         };
         let ids = if expired.is_given_up(request) { &mut dead } else { &mut returned };
         ids.push(id);

@@ -9,6 +9,7 @@ SELECT @index_hint(listed, "idx_pending") listed."event_id" AS event_id,
     @printed(listed."available_at") AS due_at,
 -- ? sequence: @integer("sequence") AS place,
 -- ? !sequence: @epoch_micros("created_at") AS place,
+    @is_wakeable(listed) AS is_marked,
     COALESCE(
 -- ? !waking: @can_retry AND @matches
 -- ? waking: @is_postponed AND (FALSE

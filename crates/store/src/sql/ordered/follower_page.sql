@@ -1,5 +1,6 @@
 -- Purpose: reads a page of the NEW events that are not due. For one that was postponed behind an earlier event, it also returns
---   the first event of its chain, unless that still has a reason of its own to wait. With `lanes`, only that first event is returned.
+--   the first event of its chain, unless that still has a reason of its own to wait, or a dead letter blocks the event. With
+--   `lanes`, only that first event is returned.
 -- Locks: none.
 -- Index: `idx_pending`, from the end of the previous page. Then `idx_aggregate` and the key on event_id for each postponed event.
 -- Why: the filter is a result column, so that LIMIT bounds the rows that are read.
@@ -10,10 +11,11 @@ SELECT page.event_id AS event_id,
 FROM (
     SELECT @index_hint(listed, "idx_pending") listed."event_id" AS event_id,
         listed."available_at" AS due_at,
--- ? !lanes: CASE WHEN @is_wakeable(listed) THEN COALESCE((@chain_of(listed, 1)), listed."event_id") END AS head
+-- ? !lanes: CASE WHEN NOT @is_wakeable(listed) THEN NULL
+-- ? !lanes:     WHEN NOT (@is_behind_dead(listed)) THEN COALESCE((@chain_of(listed, 1)), listed."event_id") END AS head
 -- ? lanes: CASE WHEN NOT @is_wakeable(listed) THEN NULL
 -- ? lanes:     WHEN COALESCE((@chain_of(listed, 1)), listed."event_id") <> listed."event_id" THEN NULL
--- ? lanes:     WHEN NOT @has_sending_row(listed) THEN listed."event_id" END AS head
+-- ? lanes:     WHEN NOT @has_sending_row(listed) AND NOT (@is_behind_dead(listed)) THEN listed."event_id" END AS head
     FROM "outbox_event" AS listed
     WHERE "status" = 'NEW'
         AND "available_at" > @now

@@ -67,12 +67,12 @@ EXISTS (SELECT 1 FROM "outbox_event" AS any_dead WHERE any_dead."status" = 'DEAD
 -- ? delay: COALESCE({row}."locked_until" = {row}."available_at" AND {row}.consign_delay IS NOT NULL, FALSE)
 -- ? !delay: FALSE
 
--- Two columns of a waiting row: its attempts, and whether a sweep ended the latest one.
+-- Three columns of a waiting row: its attempts, and whether sweeps ended the latest one and the latest two.
 
 -- @define attempt_history(row)
 @integer(COALESCE({row}."attempts", 0)) AS attempts,
--- ? last_outcome: COALESCE({row}."last_outcome" = 'swept', FALSE) AS swept
--- ? !last_outcome: {row}."locked_until" IS NOT NULL AS swept
+    @was_swept({row}.) AS swept,
+    @is_suspect({row}.) AS suspect
 
 -- The columns of a chain's row that follow `held` and `dead`.
 
@@ -121,7 +121,7 @@ WHERE "status" = 'NEW'
     AND "available_at" <= @now
     AND @usable_id("event_id")
     @own_partitions(waiting)
-    @in_lanes(@lane_of(waiting), waiting."available_at")
+    @in_lanes(waiting, @lane_of(waiting))
 ORDER BY @by_due_time(waiting)
 LIMIT :limit
 

@@ -5,6 +5,6 @@
 @scanned_rows
     AND waiting."available_at" <= @now
     @own_partitions(waiting)
-    @in_lanes(waiting.lane, waiting."available_at")
+    @in_lanes(waiting, waiting.lane)
 ORDER BY @by_due_time(waiting)
 LIMIT :limit;

@@ -6,7 +6,7 @@
 due."status" = 'NEW'
     AND due."available_at" <= @now
     AND @usable_id(due."event_id")
-    @in_lanes(@lane_of(due), due."available_at")
+    @in_lanes(due, @lane_of(due))
 
 -- A row's lane, as `Lane` in core/src/lanes.rs spells it.
 
@@ -18,13 +18,18 @@ CASE WHEN {row}."attempts" > 0 THEN 'r' ELSE 'f' END
 -- ? destination: @concat(COALESCE(@text({row}."destination"), ''), '/')
 -- ? !destination: '/'
 
--- Limits a query to the lanes that a claim wants, and lets it start at a hint (outbox/relay/lanes.rs). COALESCE keeps the
--- list away from the planner.
+-- Limits a query to the lanes that a claim wants, and to a window of the pending index (outbox/relay/lanes.rs). COALESCE keeps the
+-- list away from the planner. The list's entry 'suspect' stands for all suspected poison messages.
 
--- @define in_lanes(lane, due_at)
+-- @define in_lanes(row, lane)
 -- ? except_lanes: AND NOT COALESCE({lane} IN (:lanes), FALSE)
--- ? newest: AND COALESCE({lane} IN (:lanes), FALSE)
--- ? hinted: AND {due_at} >= @before(@now, :due_for)
+-- ? except_lanes: AND NOT (@is_suspect({row}.) AND @exact_bytes('suspect') IN (:lanes))
+-- ? only_lanes: AND COALESCE({lane} IN (:lanes), FALSE)
+    @in_window
+-- @define in_window
+-- ? hinted: AND "available_at" >= @before(@now, :due_for)
+-- ? window_start: AND @seek(>, @timestamp(:due_at), :id)
+-- ? window_end: AND @seek_through(@timestamp(:last_due_at), :last_id)
 -- @define by_due_time(row)
 -- ? !newest: {row}."available_at", {row}."event_id"
 -- ? newest: {row}."available_at" DESC, {row}."event_id" DESC
@@ -48,8 +53,8 @@ due."event_id" AS event_id,
     @next_attempt AS attempts,
 -- ? !in_sequence: @place AS place,
 -- ? in_sequence: NULL AS place,
--- ? last_outcome: COALESCE("last_outcome" = 'swept', FALSE) AS swept,
--- ? !last_outcome: "locked_until" IS NOT NULL AS swept,
+    @was_swept(due.) AS swept,
+    @is_suspect(due.) AS suspect,
 -- ? delay: @delay AS delay_micros,
 -- ? labelled: @resent_micros AS resent_micros,
 -- ? !whole: @measured_payload AS payload_bytes

@@ -10,6 +10,16 @@
 -- @define next_attempt
 (@least(@integer(COALESCE("attempts", 0)), 2147483646) + 1)
 
+-- Whether the lease of a NEW row's last claim has expired, and whether that of the claim before it has too, which makes the row a
+-- suspected poison message. A table without `last_outcome` shows only the first, so any earlier attempt stands for the second.
+
+-- @define was_swept(row)
+-- ? last_outcome: COALESCE({row}"last_outcome" IN ('swept', 'suspect'), FALSE)
+-- ? !last_outcome: ({row}"locked_until" IS NOT NULL)
+-- @define is_suspect(row)
+-- ? last_outcome: COALESCE({row}"last_outcome" = 'suspect', FALSE)
+-- ? !last_outcome: COALESCE({row}"locked_until" IS NOT NULL AND {row}"attempts" >= 2, FALSE)
+
 -- The delay that the producer requested, in microseconds, for tables with the flag `delay`. The retry policy excludes it from
 -- an event's age, so an UPDATE saves it before a relay first overwrites `available_at`. @save_delay must precede the
 -- assignments to `available_at` and `last_outcome`, because MySQL assigns from left to right.

@@ -24,6 +24,6 @@ WHERE NOT COALESCE(due."sequence" IN (:sequences), FALSE)
 -- ? !horizon: ORDER BY due."available_at"
 -- ? horizon: AND @is_in_order_index AND @order_index_key > :first AND @order_index_key <= :last
 -- ? horizon: AND due."available_at" <= @now AND @usable_id(due."event_id")
--- ? horizon: @in_lanes(@lane_of(due), due."available_at")
+-- ? horizon: @in_lanes(due, @lane_of(due))
 -- ? horizon: ORDER BY @order_index_key
 LIMIT :limit;

@@ -9,7 +9,7 @@ SET "status" = 'NEW',
     "lease_token" = NULL,
     "available_at" = @after(@now, :delay)
 -- ? last_outcome: , "locked_until" = NULL
--- ? last_outcome: , "last_outcome" = 'swept'
+-- ? last_outcome: , "last_outcome" = CASE WHEN @was_swept() THEN 'suspect' ELSE 'swept' END
 -- ? last_error: , "last_error" = COALESCE(:error, "last_error")
 -- ? !last_outcome: @keep(locked_until)
     @keep(created_at) @keep(sent_at)

@@ -42,7 +42,7 @@ const INDEXED: [(&str, &str); 9] = [
     ),
     (
         "idx_pending",
-        "claim_select dead_event_select event_count event_edge event_find \
+        "claim_edge claim_select dead_event_select event_count event_edge event_find \
          idle_poll leader_read leader_select outbox_expired \
          outbox_pending outbox_sample outbox_status postponed_page sent_page sweep_select untaken_word \
          sent_newest sent_outcome sent_range sent_range_count sent_range_last waiting_headers waiting_page",
@@ -149,7 +149,7 @@ async fn queries_by_due_time_stay_off_the_order_index(server: Server) {
     let bench = filled(server).await;
     bench.run("CREATE INDEX idx_order ON outbox_event (status, sequence, available_at)").await;
     let statements = listed(bench.outbox()).await;
-    let names = "claim_select event_count event_edge idle_poll ordered_page outbox_pending outbox_sample \
+    let names = "claim_edge claim_select event_count event_edge idle_poll ordered_page outbox_pending outbox_sample \
                  outbox_waiting blocker_sample sent_newest sent_page sent_range sent_range_count \
                  sent_range_last";
     let mut failures = Vec::new();
