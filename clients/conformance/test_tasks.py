@@ -228,6 +228,24 @@ def test_first_and_last_failure_are_errors_and_operators_see_their_place(site: S
     assert site.failures() == []
 
 
+@on_both
+def test_operators_find_the_key_that_the_provider_got_and_mark_a_task_as_done(site: Site) -> None:
+    failing, finished = Job(site, fail=ALWAYS), Job(site, "Job", order=1)
+    limits = {"task": True, "attempts": 2, "backoff_seconds": [0], "on_give_up": True}
+    site.start(handlers={"Task": limits, "Job": {**limits, "key": "order:{order}"}}, timeout_seconds=PATIENT)
+    site.until("the last attempts", site.events, {failing.id: "DEAD", finished.id: "SENT"})
+    (key,), (other_key,) = (set(job.calls("idempotency_key")) for job in (failing, finished))
+
+    assert f"idempotency key {key}" in " ".join(site.run("trace", failing.id, code=3).output.split())
+    assert f"{finished.id}: done" in site.run("trace", other_key).output
+    site.run("dead", "resolve", failing.id, "--done", "ch_1")
+
+    assert f"{failing.id}: done" in site.run("trace", key).output
+    site.resend_all()
+    site.until_all_sent()
+    assert (failing.calls(), len(site.failures()), count_run_rows(site)) == ([1, 2], 1, 0)
+
+
 def test_option_stores_the_errors_message(site: Site) -> None:
     job = Job(site, fail=ALWAYS)
 

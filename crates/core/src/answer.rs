@@ -120,6 +120,12 @@ impl Answer {
         self.receipt.and(self.reference.as_deref())
     }
 
+    /// Returns whether an operator has recorded that the provider declined the call. A config may count that as confirmed,
+    /// but an operator gives a reference for every call that was executed.
+    pub fn is_declined_by_operator(&self) -> bool {
+        self.learnt_by == LearntBy::Person && self.done_as().is_none()
+    }
+
     /// Returns the provider's reference if the effect was confirmed.
     pub fn done_as(&self) -> Option<&str> {
         self.reference.as_deref().filter(|_| self.verdict == Verdict::Confirmed)

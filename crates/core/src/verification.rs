@@ -278,8 +278,17 @@ impl Verification {
 
     /// Returns the ranges with missing or overdue events.
     pub fn losses(&self) -> Vec<Loss> {
+        self.ranges(EventSpan::is_lost)
+    }
+
+    /// Returns the ranges with events that the consumer may still receive. None of them is certain to be lost.
+    pub fn waiting(&self) -> Vec<Loss> {
+        self.ranges(EventSpan::is_waiting)
+    }
+
+    fn ranges(&self, is_selected: fn(&EventSpan) -> bool) -> Vec<Loss> {
         let of_ledger = |(outbox, ledger): (&String, &SpanLedger)| {
-            let lost = ledger.spans.iter().enumerate().filter(|(_, span)| span.is_lost());
+            let lost = ledger.spans.iter().enumerate().filter(|(_, span)| is_selected(span));
             lost.map(|(index, span)| Loss {
                 outbox: outbox.clone(),
                 is_certain: span.state == SpanState::Lost { is_certain: true },

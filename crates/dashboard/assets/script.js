@@ -57,13 +57,20 @@ for (const button of navigator.clipboard ? all("[data-copy]") : []) {
 // After a form has rendered this page, Back and Reload would send that form again. This makes them use GET.
 history.replaceState(null, "", location.href);
 
-// Keep "Select all" and the checkboxes of its group in step.
-for (const whole of all("[name=all]")) {
-  const boxes = [...whole.form.querySelectorAll("[name=id]")];
-  whole.form.onchange = (event) => {
-    if (event.target === whole) boxes.forEach((box) => { box.checked = whole.checked; });
-    else whole.checked = boxes.every((box) => box.checked);
-  };
+// Keep each "Select all" and the checkboxes of its group or page in step.
+const boxesOf = (whole) => [...whole.closest("section, form").querySelectorAll("[name=id]")];
+document.addEventListener("change", ({ target }) => {
+  if (target.name === "all") boxesOf(target).forEach((box) => { box.checked = target.checked; });
+  for (const whole of all("[name=all]")) whole.checked = boxesOf(whole).every((box) => box.checked);
+});
+
+// Reload a page that shows a passing state, but not while that would wipe a note.
+for (const { dataset } of all("[data-reload]")) {
+  const timer = setInterval(() => {
+    if (all("[name=note]").some((note) => note.value || note === document.activeElement)) return;
+    clearInterval(timer);
+    location.replace(dataset.reload);
+  }, LIVE_EVERY);
 }
 
 // Single-key shortcuts can be turned off (WCAG 2.1.4). No shortcut changes data.

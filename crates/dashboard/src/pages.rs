@@ -53,6 +53,7 @@ mod submissions;
 mod task;
 mod verification;
 mod visit;
+mod worker_task;
 
 use visit::{PageError, PageResult, Visit};
 
@@ -207,6 +208,7 @@ impl Site {
             "dead" => dead::act(visit).boxed(),
             "event" => event::replay(visit).boxed(),
             "events" => act::retry(visit).boxed(),
+            "worker-task" => worker_task::mark_done(visit).boxed(),
             "flow" => act::set_paused(visit).boxed(),
             "effects" => effects::act(visit).boxed(),
             "conflict" => conflicts::resolve(visit).boxed(),

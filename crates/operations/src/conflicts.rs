@@ -4,11 +4,15 @@
 //! a payload for the applied side, but that was read from the outbox afterwards, and the row may have changed or belong
 //! to another event with the same id. So this file reports only as much of that payload as the fingerprint proves.
 
+use std::collections::{BTreeMap, HashMap};
+
 use consign_config::Config;
 use consign_core::declared::{BindingSource, DeclaredComparison, DeclaredConsumer};
 use consign_core::delivery::Message;
 use consign_core::json::Json;
 use consign_core::operation::{Comparison, content_part};
+use consign_core::ports::StoreError;
+use consign_store::Inbox;
 use consign_store::record::ConflictRecord;
 
 /// One value that a consumer compares.
@@ -19,6 +23,27 @@ pub struct ComparedValue<'c> {
     /// The JSON pointer of the payload's field, unless the value comes from elsewhere.
     pub pointer: Option<&'c str>,
     pub text: String,
+}
+
+/// Returns the contents that were applied under the key of each unresolved conflict before its applied side, by the
+/// conflict's id. Reprocessing replaces a marker, but does not undo the earlier change.
+pub async fn applied_earlier(
+    inbox: &Inbox,
+    conflicts: &[ConflictRecord],
+) -> Result<HashMap<i64, Vec<String>>, StoreError> {
+    let mut by_consumer: BTreeMap<&str, Vec<&ConflictRecord>> = BTreeMap::new();
+    for conflict in conflicts.iter().filter(|conflict| conflict.resolved_at.is_none()) {
+        by_consumer.entry(&conflict.consumer).or_default().push(conflict);
+    }
+
+    let mut earlier = HashMap::new();
+    for (consumer, conflicts) in by_consumer {
+        let keys = conflicts.iter().map(|conflict| conflict.business_key.clone()).collect();
+        let replaced = inbox.replaced_contents(consumer, keys).await?;
+        earlier
+            .extend(conflicts.iter().filter_map(|it| Some((it.id, replaced.get(&it.business_key)?.clone()))));
+    }
+    Ok(earlier)
 }
 
 /// Returns the applied message's payload, if the marker's fingerprint covers the whole payload and matches it.

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use consign::effects::{Meaning, Options, SecondCopy};
-use consign_config::Config;
+use consign_config::{Config, OutboxConfig};
 use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
-use consign_core::event::EventId;
+use consign_core::event::{Event, EventId};
 use consign_core::route::DestinationName;
 use consign_store::Outbox;
 use consign_store::effect::{InDoubtRecord, OpenEffects, ResultRecord};
@@ -20,6 +20,7 @@ use consign_store::record::Audit;
 use serde::Serialize;
 
 use crate::push;
+use crate::tasks::Task;
 
 /// An HTTP call that is in doubt or was executed twice.
 #[derive(Clone, Debug, Serialize)]
@@ -74,7 +75,9 @@ impl Open {
         };
         let next = match status {
             Some("DEAD") => format!("after `consign dead requeue`, {next}"),
-            Some("DISCARDED") => "the event was discarded, so no further attempt is made".into(),
+            Some("DISCARDED") => {
+                "the event was discarded, so no further attempt is made; `consign dead resolve` records the outcome".into()
+            }
             Some(_) => next.into(),
             None => format!("{next} (if the event is DEAD, requeue it first)"),
         };
@@ -90,6 +93,7 @@ impl Open {
                 .chain(record.second_reference.clone())
                 .collect(),
             text: operator_action(config, record)
+                .filter(|_| status != Some("DISCARDED"))
                 .unwrap_or_else(|| format!("may have been executed at {} UTC; {next}", doubt.at)),
         })
     }
@@ -106,16 +110,16 @@ fn operator_action(config: &Config, record: &InDoubtRecord) -> Option<String> {
     options.terms().operator_instructions(&doubt.destination, doubt, options.limits.deadline)
 }
 
-/// Returns up to `limit` in-doubt calls and `limit` duplicated calls for each provider.
-pub async fn open(config: &Config, outbox: &Outbox, limit: u32) -> anyhow::Result<Vec<Open>> {
-    let mut all = Vec::new();
+/// Returns up to `limit` in-doubt calls and `limit` duplicated calls for each provider, and the number of all such calls.
+pub async fn open(config: &Config, outbox: &Outbox, limit: u32) -> anyhow::Result<(Vec<Open>, u64)> {
+    let mut listed = Vec::new();
+    let mut total = 0;
     for (name, _) in config.providers() {
-        all.extend(Open::all(
-            config,
-            &push::open_calls(config, outbox, name.as_str(), Duration::ZERO, limit).await?,
-        ));
+        let calls = push::open_calls(config, outbox, name.as_str(), Duration::ZERO, limit).await?;
+        total += calls.doubtful + calls.doubled;
+        listed.extend(Open::all(config, &calls));
     }
-    Ok(all)
+    Ok((listed, total))
 }
 
 /// Returns the events that a relay would not send again, with reasons. The relay enforces this; here it only
@@ -159,6 +163,29 @@ pub async fn undecided(config: &Config, outbox: &Outbox, ids: &[EventId]) -> any
     Ok(ids.iter().filter(is_undecided).cloned().collect())
 }
 
+/// Returns whether the event is a push that may be repeated, so that its unknown outcome needs no decision.
+pub async fn is_plain_push(config: &Config, outbox: &Outbox, event: &Event) -> anyhow::Result<bool> {
+    let route = config.routes.resolve(event);
+    Ok(route.is_ok_and(|route| push::retries_safely(config, route.destination.as_str()))
+        && withheld(config, outbox, std::slice::from_ref(&event.id)).await?.is_empty())
+}
+
+/// Returns the idempotency keys of those events whose call to a provider is in doubt, by event id.
+pub async fn keys_in_doubt(
+    config: &Config,
+    outbox: &Outbox,
+    ids: &[EventId],
+) -> anyhow::Result<HashMap<String, String>> {
+    if !config.has_effects() {
+        return Ok(HashMap::new());
+    }
+    let records = outbox.effects(ids).await?;
+    let in_doubt = records.doubts.values().filter(|record| {
+        records.doubt(&record.event_id).is_some() && !push::retries_safely(config, &record.destination)
+    });
+    Ok(in_doubt.map(|record| (record.event_id.clone(), record.key())).collect())
+}
+
 /// Checks a provider's reference that an operator has entered.
 pub fn reference(text: &str) -> anyhow::Result<String> {
     ensure!((1..=255).contains(&text.len()), "for the provider's reference, use 1 to 255 bytes");
@@ -185,10 +212,10 @@ pub enum CallDecision<'r> {
     Declined,
 }
 
-/// Records an operator's decision on a dead event's call, and returns the answer that is stored for it.
+/// Records an operator's decision on the call of a dead or discarded event, or on a task, and returns the answer that is stored for it.
 pub async fn resolve(
     config: &Config,
-    outbox: &Outbox,
+    (declared, outbox): (&OutboxConfig, &Outbox),
     id: &EventId,
     (decision, follow_up): (CallDecision<'_>, Option<String>),
     audit: &Audit,
@@ -202,6 +229,20 @@ pub async fn resolve(
     let options = find_provider(config, destination.as_str()).with_context(|| {
         format!("the event goes to {destination}, which is not an HTTP provider: requeue or discard it")
     })?;
+
+    if let CallDecision::Done { reference } = decision
+        && let Some(task) = Task::find(config, (declared, outbox), &event).await?
+    {
+        return task.mark_done(outbox, Some(reference), audit).await;
+    }
+    // Without its marker, a SENT push would be reported as lost, and a repair would send it again.
+    let consumer = push::consumer_at(config, destination.as_str(), &event);
+    ensure!(
+        !consumer.is_some_and(|it| config.keeps_records(it))
+            || !is_plain_push(config, outbox, &event).await?,
+        "the event is a push to a handler, so requeue or discard it; only a task whose rows of consign_progress are in \
+         the outbox's database can be marked as done"
+    );
 
     let answer = match decision {
         CallDecision::Done { reference } => Answer {
@@ -220,13 +261,14 @@ pub async fn resolve(
          --new-effect`, or discard it"
     );
 
-    if matches!(decision, CallDecision::Declined) {
+    let was_discarded = traced.status == "DISCARDED";
+    if was_discarded || matches!(decision, CallDecision::Declined) {
         let doubt = records.doubts.get(id.as_str()).and_then(|record| record.doubt.as_ref());
         let doubt = doubt.filter(|_| records.done(id.as_str()).is_none());
         let doubt =
             doubt.context("the call is not in doubt: run `consign trace` on the event to see its result")?;
         ensure!(
-            doubt.heard.is_none(),
+            doubt.heard.is_none() || was_discarded,
             "the provider's response has arrived late: run `consign dead requeue ID`, which records it"
         );
     }
@@ -242,8 +284,8 @@ pub async fn resolve(
         harmless,
     };
     ensure!(
-        outbox.resolve_effect(ending, audit).await?,
-        "the event is {}, but only a DEAD event can be resolved",
+        outbox.resolve_effect(ending, was_discarded, audit).await?,
+        "the event is {}, but only a DEAD or DISCARDED event can be resolved",
         traced.status
     );
     Ok(answer)

@@ -6,7 +6,7 @@
 //! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
 //!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff. `push_replay` lets
 //!   a replay reach push handlers, and `waiting_pushes` selects and skips the pushes of a consumer.
-//!   [`conflicts`] works out what was applied under a conflict's key.
+//!   [`conflicts`] works out what was applied under a conflict's key, and [`tasks`] marks a worker's task as done.
 //! - Consumers: [`push`] counts pushed messages, and [`external`] reads their queues and dead-letter queues.
 //!   `changes` notices a renamed consumer, a changed key, and a route that takes events from a queue.
 //!   `derived_ids` matches the records that have RocketMQ's message id.
@@ -46,6 +46,7 @@ pub mod schema_layout;
 pub mod status;
 pub mod stuck;
 mod taken_types;
+pub mod tasks;
 pub mod trace;
 pub mod waiting_pushes;
 pub mod when;

@@ -106,6 +106,14 @@ pub async fn set(
         }
     }
     failure?;
+    // Another operator was faster. The note would otherwise be lost.
+    if !changed
+        && audit.detail.is_some()
+        && let Some((_, database)) = store.pause_places(config, kind).first()
+    {
+        let action = if paused { "pause_unchanged" } else { "resume_unchanged" };
+        database.note(audit, action, &format!("{word} {name}")).await?;
+    }
 
     // The rest only builds the text, which says when the change takes effect and what else it affects.
     let others: Vec<&str> = together(config, kind, name).into_iter().filter(|other| *other != name).collect();

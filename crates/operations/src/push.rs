@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use consign::effects::SecondCopy;
 use consign_config::Config;
+use consign_core::event::Event;
 use consign_core::ports::StoreError;
 use consign_store::Outbox;
 use consign_store::effect::OpenEffects;
@@ -47,9 +48,14 @@ pub fn consumer_of<'c>(config: &'c Config, event: &DeadEvent) -> Option<&'c str>
     (event.destination.as_deref() == Some(consumer.push_to()?.as_str())).then(|| consumer.consumer.name())
 }
 
+/// Returns the consumer to whose handler an event is pushed at `destination`.
+pub(crate) fn consumer_at<'a>(config: &'a Config, destination: &str, event: &'a Event) -> Option<&'a str> {
+    config.direct_consumer(destination).or_else(|| event.pushed_by())
+}
+
 /// Returns whether the destination gets only pushes, and may get one twice. An unknown outcome is then an ordinary
 /// failed attempt, and needs no operator.
-pub(crate) fn retries_safely(config: &Config, destination: &str) -> bool {
+pub fn retries_safely(config: &Config, destination: &str) -> bool {
     let is_safe = config
         .providers()
         .any(|(name, it)| name.as_str() == destination && it.second_copy != SecondCopy::Harmful);

@@ -5,8 +5,8 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search`, `by_id`, `cancelled`, `keys`, `other_names` and `history` find the events. `sending`, `judge`, `applied`, `marker_age`,
-//! `provider`, `push` and `handler` interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
+//! `search`, `by_id`, `cancelled`, `keys`, `other_names`, `duplicates` and `history` find the events. `sending`, `judge`, `applied`, `marker_age`,
+//! `provider`, `push`, `task` and `handler` interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
 //! sums them up. `links` has the records that the lines refer to. `reception` and `turns` judge many events at once, for lists.
 //!
 //! A report has *facts*, each with the strength of its evidence, and *gaps*, which say what is unknown and why. A
@@ -33,6 +33,7 @@ use crate::reconcile::records::KEEPS_NO_RECORDS;
 mod applied;
 mod by_id;
 mod cancelled;
+mod duplicates;
 mod handler;
 pub mod history;
 pub(crate) mod judge;
@@ -47,6 +48,7 @@ pub mod reception;
 pub mod report;
 mod search;
 mod sending;
+mod task;
 pub mod turns;
 pub mod verdict;
 
@@ -248,6 +250,16 @@ impl Tracer<'_> {
             &records,
             self.contents,
         );
+        if let Ok(records) = &records {
+            Box::pin(task::report(
+                lines,
+                (self.places, sender),
+                (event, destination),
+                &traced.status,
+                records,
+            ))
+            .await;
+        }
         if let Some(result) = records.iter().find_map(|records| records.done(event_id)) {
             push::report_direct(lines, self.places, sender, result, found.age()).await;
         }

@@ -168,10 +168,13 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
     let id = parse(id)?;
     let store = parts::open_store(config).await?;
     let conflict = store.inbox(config)?.conflict(id).await?.with_context(|| not_found_message(id))?;
+    let earlier = conflicts::applied_earlier(&store.inbox(config)?, std::slice::from_ref(&conflict)).await?;
+    let earlier = earlier.into_values().next().unwrap_or_default();
     match form {
         Form::Json => {
             let mut document = summary_json(&conflict);
             document.insert("reprocessable".into(), can_reprocess(&conflict).into());
+            document.insert("applied_earlier".into(), earlier.into());
             document.insert("headers".into(), headers_json(&conflict));
             document.insert("payload".into(), received_payload(&conflict).json());
             document.insert(
@@ -184,7 +187,7 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
             let seen = [&*conflict.first_seen_at, &*conflict.last_seen_at];
             let times =
                 LocalTimes::read(&store.home, seen.into_iter().chain(conflict.resolved_at.as_deref())).await;
-            output::print(format_conflict(config, &conflict, &times))?;
+            output::print(format_conflict(config, &conflict, &earlier, &times))?;
         }
     }
     Ok(Exit::Fine)
@@ -305,7 +308,12 @@ fn applied_bytes(conflict: &ConflictRecord) -> Option<u64> {
 }
 
 /// Formats a conflict for `show`: shared fields, both versions side by side, then both payloads.
-fn format_conflict(config: &Config, conflict: &ConflictRecord, times: &LocalTimes) -> String {
+fn format_conflict(
+    config: &Config,
+    conflict: &ConflictRecord,
+    earlier: &[String],
+    times: &LocalTimes,
+) -> String {
     let or_none = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".into());
     let mut common = Table::new(["CONFLICT", &conflict.id.to_string()]);
     let resolution = match (&conflict.resolution, &conflict.resolved_at) {
@@ -339,6 +347,9 @@ fn format_conflict(config: &Config, conflict: &ConflictRecord, times: &LocalTime
     if let Some(received) = received.filter(|received| *received != conflict.comparison) {
         let applied = conflicts::applied_values(config, conflict).map_or_else(|| "not known".into(), joined);
         sides.row(["values", &received, &applied]);
+    }
+    for content in earlier {
+        sides.row(["also applied", "", content]);
     }
 
     let existing = applied_payload(conflict).map_or_else(

@@ -44,7 +44,7 @@ pub struct Arguments {
 
 /// Serves until a signal arrives. Starts even if a database is unavailable, which the pages then report.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
-    let mut config = arguments.load()?;
+    let (mut config, has_address) = arguments.load()?;
     let (trigger, shutdown) = shutdown();
     signals::watch(trigger)?;
 
@@ -61,6 +61,15 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             output::print_note("A running process of this config serves the dashboard.");
             print_link(settings, settings.listen, &own.token)?;
             return Ok(Exit::Fine);
+        }
+        // A worker's token is temporary, so its first dashboard accepts no later link.
+        (Err(_), Some(_)) if !has_address => {
+            output::print_note(format_args!(
+                "{} is in use, so this process takes a free port.",
+                settings.listen
+            ));
+            settings.listen.set_port(0);
+            consign_dashboard::bind(settings.listen).await?
         }
         (Err(error), None) if settings.local_token.is_some() => {
             return Err(error.context("to sign in to a running process, use a terminal or --print-link"));
@@ -153,13 +162,15 @@ pub async fn serve(
 }
 
 impl Arguments {
-    /// Applies `--listen` as an environment override, so that the address is validated like any config value.
-    fn load(&self) -> anyhow::Result<Config> {
+    /// Applies `--listen` as an environment override, so that the address is validated like any config value. Also
+    /// returns whether the user has chosen an address.
+    fn load(&self) -> anyhow::Result<(Config, bool)> {
         let config = self.config.load()?;
+        let has_address = self.listen.is_some() || config.dashboard.is_some();
         let usual = || config.dashboard.is_none().then(|| consign_config::LISTEN.to_owned());
-        let Some(listen) = self.listen.clone().or_else(usual) else { return Ok(config) };
+        let Some(listen) = self.listen.clone().or_else(usual) else { return Ok((config, has_address)) };
         let mut environment = Environment::of_process();
         environment.variables.insert("CONSIGN__DASHBOARD__LISTEN".into(), listen);
-        Ok(self.config.load_with(&environment)?)
+        Ok((self.config.load_with(&environment)?, has_address))
     }
 }

@@ -51,10 +51,13 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     match arguments.action {
         EffectsAction::List { limit } => {
             let mut all = Vec::new();
+            let mut total = 0;
             let mut table = Table::new(["ID", "PROVIDER", "KEY", "DETAILS"]);
             for outbox in &config.outboxes {
                 let open = effects::open(&config, &store.outbox(outbox)?, limit).await;
-                for open in open.with_context(|| format!("outbox {:?}", outbox.name))? {
+                let (listed, count) = open.with_context(|| format!("outbox {:?}", outbox.name))?;
+                total += count;
+                for open in listed {
                     table.row([
                         &LetterId::of_event(&config, outbox, &open.event_id).to_string(),
                         &open.destination,
@@ -66,11 +69,14 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             }
 
             if arguments.json {
-                output::print_json(&json!({ "effects": all }))?;
+                output::print_json(&json!({ "effects": all, "total": total }))?;
             } else if all.is_empty() {
                 eprintln!("no HTTP call is in doubt or was executed twice");
             } else {
                 output::print(&table)?;
+            }
+            if total > all.len() as u64 {
+                eprintln!("the list has {} of {total} calls: raise --limit", all.len());
             }
             Ok(if all.iter().any(|open| open.kind == "doubled") { Exit::Findings } else { Exit::Fine })
         }

@@ -1,6 +1,8 @@
 //! Tests the dashboard in Chromium, and takes screenshots.
 
+mod calls;
 mod driver;
+mod lists;
 mod outcomes;
 
 use serde_json::json;
@@ -71,6 +73,22 @@ async fn sign_in(browser: &Browser, url: &str) {
     browser.click("[name=token]").await;
     browser.press(&format!("{TOKEN}\n")).await;
     browser.shows("mei · operator").await;
+}
+
+/// Starts a dashboard for the deployment, and signs in. Returns the process and its address.
+async fn open_dashboard(browser: &Browser, deployment: &Deployment) -> (Child, String) {
+    deployment.copy_config("mei.token", |_| TOKEN.into());
+    let tokens = "token = [{ name = 'mei', file = 'mei.token', role = 'operator' }]";
+    let config = deployment.copy_config("dashboard.toml", |text| format!("{text}\n{LISTEN}{tokens}"));
+    let dashboard = Child::start("dashboard", &config, &[]);
+    let home = format!("http://{}", dashboard.dashboard_address().await);
+    sign_in(browser, &format!("{home}/dead")).await;
+    (dashboard, home)
+}
+
+async fn type_into(browser: &Browser, field: &str, text: &str) {
+    browser.click(field).await;
+    browser.press(text).await;
 }
 
 async fn sign_in_and_out_of_another_service(browser: &Browser, home: &str) {

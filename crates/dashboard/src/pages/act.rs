@@ -119,9 +119,25 @@ pub async fn set_paused(visit: &Visit<'_>) -> PageResult {
     let (Some((kind, name)), Some(action @ ("pause" | "resume"))) = (subject, visit.field("action")) else {
         return Err(incomplete_form(visit));
     };
-    pause::set((visit.config, visit.store(None).await?), kind, name, action == "pause", &visit.audit())
-        .await?;
-    Ok(HttpReply::see_other(&format!("{}#pauses", visit.link("flow", &[]))))
+    let store = visit.store(None).await?;
+    let (is_changed, _) =
+        pause::set((visit.config, store), kind, name, action == "pause", &visit.audit()).await?;
+    let link = format!("{}#pauses", visit.link("flow", &[]));
+    if is_changed {
+        return Ok(HttpReply::see_other(&link));
+    }
+
+    let state = if action == "pause" {
+        visit.say(" was already paused, so nothing was changed.", " 已处于暂停状态，未作改动。")
+    } else {
+        visit.say(" is not paused, so nothing was changed.", " 未被暂停，未作改动。")
+    };
+    let content = html! {
+        (Level::Warning.notice(html! { (text(name)) (state) }))
+        @if visit.audit().detail.is_some() { p { (visit.say("The audit log has your note.", "你的备注已写入审计记录。")) } }
+        p { a href=(link) { (visit.say("Back to the pauses", "返回暂停列表")) } }
+    };
+    Ok(frame::page(visit, visit.say("Pause and resume", "暂停与恢复"), &content))
 }
 
 /// Renders "Retry now" if the event waits for a retry.

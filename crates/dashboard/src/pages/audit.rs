@@ -20,7 +20,12 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
 
     let before = visit.field("before").and_then(|before| before.parse().ok()).unwrap_or(i64::MAX);
     let sought = filter::read_parameter(visit, "text")?.map(str::trim);
-    let lines = database.audit(before, sought, ROWS).await?;
+    // The log writes `delivery:3` as `delivery 3:`, and a conflict likewise.
+    let numbered = sought
+        .and_then(|text| text.split_once(':'))
+        .filter(|(kind, number)| ["delivery", "conflict"].contains(kind) && number.parse::<u64>().is_ok());
+    let stored = numbered.map(|(kind, number)| format!("{kind} {number}:"));
+    let lines = database.audit(before, stored.as_deref().or(sought), ROWS).await?;
     let times = LocalTimes::read(&database, lines.iter().map(|line| &*line.at)).await;
 
     let rows = lines.iter().map(|line| {

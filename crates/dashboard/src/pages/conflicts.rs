@@ -3,7 +3,7 @@
 //! A conflict is a message whose business key was already applied with different content. In a [`ConflictRecord`],
 //! the `existing` fields describe the applied message, and the others the one that was received later.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 use consign_core::json::Json;
 use consign_operations::conflicts;
@@ -29,12 +29,13 @@ pub async fn list(visit: &Visit<'_>) -> PageResult {
     let found = store.inbox(visit.config)?.conflicts(&filter).await;
     // A service without consumers need not have the table of conflicts.
     let conflicts = of_half(visit.config.consumes(), found.map_err(Into::into))?;
+    let earlier = conflicts::applied_earlier(&store.inbox(visit.config)?, &conflicts).await?;
     let times = LocalTimes::read(&store.home, conflicts.iter().map(|it| &*it.last_seen_at)).await;
     let rows = conflicts.iter().map(|conflict| {
         [
             html! { a href=(conflict_link(visit, conflict.id)) { (text(conflict.business_key.as_str())) } },
             text(conflict.consumer.as_str()),
-            render_compared(visit, conflict, &conflict.existing),
+            render_applied(visit, conflict, &earlier),
             render_compared(visit, conflict, &conflict.comparison),
             local_date(&times, conflict.last_seen_at.as_str()),
         ]
@@ -58,7 +59,10 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     let stored = [&*conflict.last_seen_at, conflict.resolved_at.as_deref().unwrap_or_default()];
     let times = LocalTimes::read(&store.home, stored).await;
 
+    let earlier =
+        conflicts::applied_earlier(&store.inbox(visit.config)?, std::slice::from_ref(&conflict)).await?;
     let reprocessed = read_reprocessed(visit, &conflict).await?;
+    let is_parked = reprocessed.as_ref().is_some_and(|it| matches!(it.state, ReceptionState::Parked(_)));
     let is_followed =
         following::is_active(visit) && reprocessed.as_ref().is_some_and(|it| it.state.is_pending());
 
@@ -70,7 +74,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         ],
         [
             text(visit.say("Compared values", "比较内容")),
-            render_compared(visit, &conflict, &conflict.existing),
+            render_applied(visit, &conflict, &earlier),
             render_compared(visit, &conflict, &conflict.comparison),
         ],
     ];
@@ -87,8 +91,12 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         @if is_followed {
             (following::render_notice(visit))
         } @else if conflict.resolved_at.is_some() {
-            (Level::Good.notice(html! { (text(conflict.resolution.as_deref())) " · " (local_date(&times, conflict.resolved_at.as_deref())) }))
-        } @else if visit.may_act() {
+            @let (level, resolution) = match conflict.resolution.as_deref() {
+                Some("kept") => (Level::Warning, visit.say("not applied: the earlier message was kept", "未生效：保留了先到的消息")),
+                other => (Level::Good, visit.say(other.unwrap_or_default(), "已重新处理并生效")),
+            };
+            (level.notice(html! { (text(resolution)) " · " (local_date(&times, conflict.resolved_at.as_deref())) }))
+        } @else if visit.may_act() && !is_parked {
             form method="post" action=(conflict_link(visit, conflict.id)) { (actions_with_note(visit, &buttons, &["reprocess"])) }
         }
         (equivalent_command(visit, &["conflicts", "show", &conflict.id.to_string()]))
@@ -129,16 +137,30 @@ fn render_reprocessing(visit: &Visit<'_>, conflict: &ConflictRecord) -> Markup {
     }
 }
 
+/// Renders every content that was applied under the conflict's key, the latest one last.
+fn render_applied(
+    visit: &Visit<'_>,
+    conflict: &ConflictRecord,
+    earlier: &HashMap<i64, Vec<String>>,
+) -> Markup {
+    html! {
+        @for content in earlier.get(&conflict.id).into_iter().flatten() {
+            (render_compared(visit, conflict, content)) br; span.quiet { (visit.say("and then ", "随后 ")) }
+        }
+        (render_compared(visit, conflict, &conflict.existing))
+    }
+}
+
 /// Renders one side's compared values. If the config does not tell which fields they come from, `redact` masks them all.
 fn render_compared(visit: &Visit<'_>, conflict: &ConflictRecord, stored: &str) -> Markup {
     let values = match visit.contents() {
         Contents::Shown => None,
         Contents::Hidden => conflicts::split_values(visit.config, conflict, stored),
     };
-    match values.and_then(|values| payload::masked_values(visit, values)) {
-        Some(masked) => text(conflicts::join_values(&masked).as_str()),
-        None => text(visit.contents().of(stored)),
+    if let Some(masked) = values.and_then(|values| payload::masked_values(visit, values)) {
+        return text(conflicts::join_values(&masked).as_str());
     }
+    html! { span.compared { (text(visit.contents().of(stored))) } }
 }
 
 /// Lists the values that the consumer compares, and marks the differences.
@@ -196,11 +218,19 @@ fn compare_payloads(visit: &Visit<'_>, conflict: &ConflictRecord) -> Vec<[Markup
 pub async fn resolve(visit: &Visit<'_>) -> PageResult {
     let id = visit.parse_subject()?;
     let inbox = visit.store(None).await?.inbox(visit.config)?;
+    let subject = html! {
+        @if let Some(conflict) = inbox.conflict(id).await? {
+            (text(conflict.consumer.as_str())) " · " (text(conflict.business_key.as_str())) " · "
+            (render_compared(visit, &conflict, &conflict.comparison))
+        }
+    };
     let is_resolved = match visit.field("action") {
         Some("keep") => {
             let label = visit.say("Drop 1 message", "放弃 1 条消息");
             let warning = visit.say("The later message is never applied.", "后到的消息将不会生效。");
-            if let Some(question) = question::ask_once(visit, label, warning, &conflict_link(visit, id)) {
+            if let Some(question) =
+                question::ask_once(visit, (label, warning), &subject, &conflict_link(visit, id))
+            {
                 return Ok(question);
             }
             inbox.keep_conflict(id, &visit.audit()).await?
@@ -212,7 +242,9 @@ pub async fn resolve(visit: &Visit<'_>) -> PageResult {
                 "The later message is applied in addition to the first, whose changes stay.",
                 "后到的消息会在第一条之外再生效一次，第一条的效果不会撤销。",
             );
-            if let Some(question) = question::ask_once(visit, label, warning, &conflict_link(visit, id)) {
+            if let Some(question) =
+                question::ask_once(visit, (label, warning), &subject, &conflict_link(visit, id))
+            {
                 return Ok(question);
             }
             inbox.reprocess_conflict(id, &audit).await?

@@ -12,6 +12,7 @@ use consign_config::parts::store::for_each_outbox;
 use consign_config::{Config, OutboxConfig};
 use consign_core::failure::FailureReason;
 use consign_core::ports::StoreError;
+use consign_core::route::DestinationName;
 use consign_operations::dead::{Letter, LetterId, Verb, find, notes_on_queues};
 use consign_operations::dead_topic::DeadTopic;
 use consign_operations::dry_run::{Outcome, try_message};
@@ -91,22 +92,6 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup, selected: &[Lett
         }));
     }
 
-    // Group by owner, type and reason. The largest groups are shown, and the others are collapsed.
-    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for dated @ (letter, _) in &letters {
-        groups
-            .entry((
-                owner_name(config, letter),
-                letter.letter_type(),
-                reason_pattern(letter.reason().unwrap_or_default()),
-            ))
-            .or_default()
-            .push(dated);
-    }
-    let mut groups: Vec<_> = groups.into_values().collect();
-    groups.sort_by_key(|group| std::cmp::Reverse(group.len()));
-    let (largest, others) = groups.split_at(groups.len().min(LONG));
-
     let count = Count { matched: letters.len() as u64, is_capped: !next_page_links.is_empty() };
     // These cannot be requeued, because their HTTP call may have been executed.
     let withheld = super::effects::find_withheld(visit, &letters).await?;
@@ -130,19 +115,31 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup, selected: &[Lett
         } @else if !is_unfiltered && !count.is_capped && failures.is_empty() {
             p.notice { (visit.say("No dead letters match the filter.", "没有符合条件的死信。")) }
         }
-        @for letters in largest { (render_group(visit, letters, &withheld, selected)) }
-        @if !others.is_empty() {
-            details open[others.iter().flatten().any(|(letter, _)| selected.contains(&letter.id()))] {
-                summary { (visit.say("Further causes: ", "其他原因：")) (others.len()) }
-                @for letters in others { (render_group(visit, letters, &withheld, selected)) }
-            }
-        }
+        @if !letters.is_empty() { (render_groups(visit, &letters, &withheld, selected)) }
         @for link in next_page_links { (link) }
         (render_scope(visit, RecordList::DeadLetters, is_empty))
         @for note in notes { p.quiet { (prose(&note)) } }
-        (equivalent_command(visit, &["dead", "list"]))
+        (render_list_command(visit))
     };
     Ok(frame::page(visit, visit.say("Dead letters", "死信"), &content))
+}
+
+/// Renders the command with the same filter. It has no option for a key or a period.
+fn render_list_command(visit: &Visit<'_>) -> Markup {
+    let mut words = vec!["dead", "list"];
+    for (name, value) in filter::active_fields(visit) {
+        let (option, value) = match name {
+            "type" => ("--type", value.trim()),
+            "error" => ("--reason", value),
+            "destination" if visit.config.destinations.contains_key(&DestinationName::new(value.trim())) => {
+                ("--destination", value.trim())
+            }
+            "destination" => ("--consumer", value.trim()),
+            _ => return html! {},
+        };
+        words.extend([option, value]);
+    }
+    equivalent_command(visit, &words)
 }
 
 /// Returns a notice for each consumer whose dead-letter queue has messages.
@@ -217,13 +214,55 @@ fn owner_name<'a>(config: &'a Config, letter: &'a Letter) -> &'a str {
     }
 }
 
-/// Strips the numbers from a reason, so that similar reasons form one group. An HTTP status is a cause, and is kept.
-fn reason_pattern(reason: &str) -> (Vec<&str>, Option<u16>) {
+/// Strips the numbers from a reason, so that similar reasons form one group. An HTTP status and the number of a
+/// consumer's statement are causes, and are kept.
+fn reason_pattern(reason: &str) -> (Vec<&str>, Option<u16>, Option<&str>) {
     let words = reason.split(|character: char| character.is_ascii_digit()).filter(|words| !words.is_empty());
-    (words.collect(), FailureReason::parse(reason).root_cause().http_status())
+    let statement = reason.split("statement ").skip(1).find_map(|rest| {
+        rest.split(|character: char| !character.is_ascii_digit()).next().filter(|number| !number.is_empty())
+    });
+    (words.collect(), FailureReason::parse(reason).root_cause().http_status(), statement)
 }
 
-/// Renders one group as a form, with a checkbox for each dead letter. Each comes with the time to show.
+/// Renders all dead letters as one form, grouped by owner, type and reason. The largest groups are shown, and the others
+/// are collapsed.
+fn render_groups(
+    visit: &Visit<'_>,
+    letters: &[(Letter, Option<String>)],
+    withheld: &[LetterId],
+    selected: &[LetterId],
+) -> Markup {
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for dated @ (letter, _) in letters {
+        let pattern = reason_pattern(letter.reason().unwrap_or_default());
+        groups
+            .entry((owner_name(visit.config, letter), letter.letter_type(), pattern))
+            .or_default()
+            .push(dated);
+    }
+    let mut groups: Vec<_> = groups.into_values().collect();
+    groups.sort_by_key(|group| std::cmp::Reverse(group.len()));
+    let (largest, others) = groups.split_at(groups.len().min(LONG));
+
+    let ids: Vec<LetterId> = letters.iter().map(|(letter, _)| letter.id()).collect();
+    let label =
+        visit.say(format!("Select all {} on this page", ids.len()), format!("全选本页（{} 条）", ids.len()));
+    html! {
+        form method="post" action=(selection::form_link(visit)) {
+            @if visit.may_act() && groups.len() > 1 { (selection::render_select_all(&label, &ids, selected)) }
+            @for letters in largest { (render_group(visit, letters, withheld, selected)) }
+            @if !others.is_empty() {
+                details open[others.iter().flatten().any(|(letter, _)| selected.contains(&letter.id()))] {
+                    summary { (visit.say("Further causes: ", "其他原因：")) (others.len()) }
+                    @for letters in others { (render_group(visit, letters, withheld, selected)) }
+                }
+            }
+            (render_buttons(visit, &ids, withheld))
+        }
+    }
+}
+
+/// Renders one group, with a checkbox for each dead letter. Each comes with the time to show.
 fn render_group(
     visit: &Visit<'_>,
     letters: &[&(Letter, Option<String>)],
@@ -232,10 +271,7 @@ fn render_group(
 ) -> Markup {
     let first = &letters[0].0;
     let ids: Vec<LetterId> = letters.iter().map(|(letter, _)| letter.id()).collect();
-    let group = form_value(&ids[0]);
-    let is_submitted =
-        visit.field("group") == Some(group.as_str()) || ids.iter().any(|id| selected.contains(id));
-    let draft = visit.field("note").filter(|_| is_submitted);
+    let label = visit.say(format!("Select all {}", ids.len()), format!("全选（{} 条）", ids.len()));
 
     let list = |letters: &[&(Letter, Option<String>)]| {
         let rows = letters.iter().map(|(letter, time)| {
@@ -255,11 +291,10 @@ fn render_group(
 
     let (oldest, others) = letters.split_at(if letters.len() > LONG { PREVIEWED } else { letters.len() });
     html! {
-        form.card.letters method="post" action=(selection::form_link(visit)) {
-            input type="hidden" name="group" value=(group);
+        section.card.letters {
             h2 { span.step { (letters.len()) } (text(owner_name(visit.config, first))) " · " (text(first.letter_type())) }
             p { (prose(first.reason().unwrap_or("–"))) }
-            @if visit.may_act() && ids.len() > 1 { (selection::render_select_all(visit, &ids, selected)) }
+            @if visit.may_act() && ids.len() > 1 { (selection::render_select_all(&label, &ids, selected)) }
             (list(oldest))
             @if !others.is_empty() {
                 details open[ids[oldest.len()..].iter().any(|id| selected.contains(id))] {
@@ -267,11 +302,7 @@ fn render_group(
                     (list(others))
                 }
             }
-            @if ids.iter().all(|id| withheld.contains(id)) {
-                (super::effects::render_withheld_notice(visit))
-            } @else {
-                (render_buttons(visit, &ids[0], ids.len(), draft))
-            }
+            @if ids.iter().all(|id| withheld.contains(id)) { (super::effects::render_withheld_notice(visit)) }
         }
     }
 }
@@ -282,27 +313,30 @@ pub fn render_form(visit: &Visit<'_>, id: &LetterId) -> Markup {
         form method="post" action=(visit.link("dead", &[])) {
             input type="hidden" name="id" value=(form_value(id));
             input type="hidden" name="own_page" value="true";
-            (render_buttons(visit, id, 1, visit.field("note")))
+            (render_buttons(visit, std::slice::from_ref(id), &[]))
         }
     }
 }
 
-/// Renders the actions on a group of `letters` dead letters, which are all of the same kind as `first`.
-fn render_buttons(visit: &Visit<'_>, first: &LetterId, letters: usize, draft: Option<&str>) -> Markup {
-    let requeue = if letters > 1 {
+/// Renders the actions that some of these dead letters allow.
+fn render_buttons(visit: &Visit<'_>, letters: &[LetterId], withheld: &[LetterId]) -> Markup {
+    let requeue = if letters.len() > 1 {
         visit.say("Requeue in steps", "分批重新入队")
     } else {
         visit.say("Requeue", "重新入队")
     };
-    let all = [
-        ("try", visit.say("Dry-run one", "试运行一条")),
-        ("requeue", requeue),
-        ("discard", visit.say("Discard", "丢弃")),
-    ];
-    let needing_note: &[&str] = if letters == 1 { &["discard"] } else { &["requeue", "discard"] };
-    // Events get no dry run, which is the first button, because a publish cannot be rolled back.
-    let buttons = if matches!(first, LetterId::Event { .. }) { &all[1..] } else { &all[..] };
-    actions_with_draft(visit, buttons, needing_note, draft)
+    let needing_note: &[&str] = if letters.len() > 1 { &["requeue", "discard"] } else { &["discard"] };
+
+    let mut buttons = Vec::new();
+    // Events get no dry run, because a publish cannot be rolled back.
+    if letters.iter().any(|id| matches!(id, LetterId::Delivery(_))) {
+        buttons.push(("try", visit.say("Dry-run one", "试运行一条")));
+    }
+    if letters.iter().any(|id| !withheld.contains(id)) {
+        buttons.push(("requeue", requeue));
+    }
+    buttons.push(("discard", visit.say("Discard", "丢弃")));
+    actions_with_draft(visit, &buttons, needing_note, visit.field("note"))
 }
 
 pub async fn show_delivery(visit: &Visit<'_>) -> PageResult {
@@ -339,18 +373,21 @@ async fn render_delivery(visit: &Visit<'_>, notice_on_top: &Markup, number: i64)
     Ok(frame::page(visit, &id.to_string(), &content))
 }
 
-/// Handles the form of a group or of a single dead letter. A requeue or discard runs as a background task.
+/// Handles the form of the list or of a single dead letter. A requeue or discard runs as a background task.
 pub async fn act(visit: &Visit<'_>) -> PageResult {
     let ids = selection::read(visit)?;
     match (visit.field("action"), ids.as_slice()) {
         (Some("try"), [id @ LetterId::Delivery(number)]) if visit.field("own_page").is_some() => {
             render_delivery(visit, &dry_run(visit, id).await?, *number).await
         }
-        (Some("try"), [first, ..]) => render_list(visit, &dry_run(visit, first).await?, &ids).await,
+        (Some("try"), [first, ..]) => {
+            let tried = ids.iter().find(|id| matches!(id, LetterId::Delivery(_))).unwrap_or(first);
+            render_list(visit, &dry_run(visit, tried).await?, &ids).await
+        }
         (Some("cancel"), _) => render_list(visit, &html! {}, &ids).await,
-        (Some("requeue"), [_]) => task::start(visit, Verb::Requeue, ids, visit.audit()),
-        (Some("requeue"), [_, ..]) => task::start(visit, Verb::Requeue, ids, visit.audit_with_note()?),
-        (Some("discard"), [_, ..]) => task::start(visit, Verb::Discard, ids, visit.audit_with_note()?),
+        (Some("requeue"), [_]) => task::start(visit, Verb::Requeue, ids, visit.audit()).await,
+        (Some("requeue"), [_, ..]) => task::start(visit, Verb::Requeue, ids, visit.audit_with_note()?).await,
+        (Some("discard"), [_, ..]) => task::start(visit, Verb::Discard, ids, visit.audit_with_note()?).await,
         _ => {
             let notice = Level::Warning.notice(visit.say(
                 "Nothing was changed. Select at least one dead letter and an action.",

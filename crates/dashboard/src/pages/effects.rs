@@ -7,7 +7,8 @@
 //! call's result.
 
 use consign_config::OutboxConfig;
-use consign_core::event::EventId;
+use consign_core::effect::{Answer, LearntBy, Verdict};
+use consign_core::event::{Event, EventId};
 use consign_operations::dead::{Letter, LetterId, Verb};
 use consign_operations::effects::{self, CallDecision};
 use consign_store::Outbox;
@@ -20,18 +21,23 @@ use super::parts::{
     text,
 };
 use super::visit::{PageError, PageResult, Visit};
-use super::{filter, frame, question, task};
+use super::{dead, filter, frame, question, task, worker_task};
 use crate::reply::HttpReply;
+
+/// The last position at which a page of the open calls can begin.
+const FROM_MAX: u32 = 100_000;
 
 pub async fn show(visit: &Visit<'_>) -> PageResult {
     let config = visit.config;
     let chosen = visit.outbox()?;
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
-    let open = effects::open(config, &outbox, ROWS).await?;
+    let from = visit.field("from").and_then(|from| from.parse::<u32>().ok()).unwrap_or(0).min(FROM_MAX);
+    let (open, total) = effects::open(config, &outbox, from + ROWS).await?;
+    let next = visit.link("effects", &[("outbox", &chosen.name), ("from", &(from + ROWS).to_string())]);
     let results = if config.has_effects() { outbox.latest_results(ROWS).await? } else { Vec::new() };
     let times = LocalTimes::read(outbox.database(), results.iter().map(|it| &*it.answered_at)).await;
 
-    let open_rows = open.iter().map(|open| {
+    let open_rows = open.iter().skip(from as usize).take(ROWS as usize).map(|open| {
         let (level, state) = if open.kind == "doubled" {
             (Level::Bad, visit.say("executed twice", "重复"))
         } else {
@@ -58,15 +64,11 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
 
     let result_rows = results.iter().map(|result| {
         let answer = &result.answer;
-        let source = answer.status.map_or_else(
-            || answer.learnt_by.word().into(),
-            |status| format!("{} {status}", answer.learnt_by.word()),
-        );
         [
             event_link(visit, Some(&result.event_id)),
             text(&*result.destination),
             local_date(&times, &*result.answered_at),
-            text(&*format!("{}, {source}", answer.verdict.word())),
+            text(describe_outcome(visit, answer).as_str()),
             text(answer.reference.as_deref()),
             text(answer.follow_up.as_deref()),
         ]
@@ -88,12 +90,54 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         @if open.is_empty() {
             (Level::Good.notice(visit.say("No HTTP call is in doubt or was executed twice.", "没有结果存疑或重复执行的 HTTP 调用。")))
         }
+        @if total > u64::from(ROWS) { p.quiet { (visit.say("Calls in all: ", "调用总数：")) (total) } }
         (table(open_headings, open_rows))
+        @if total > u64::from(from + ROWS) { (filter::next(visit, &next, None)) }
         @if !results.is_empty() { h2 { (visit.say("Latest results", "最近的答复")) } }
         (table(result_headings, result_rows))
+        @if results.len() == ROWS as usize {
+            p.quiet { (visit.say("To find an earlier result, search for its event, key or reference.", "要查找更早的结果，请搜索其事件、幂等键或服务商单号。")) }
+        }
         (equivalent_command(visit, &["calls", "list"]))
     };
     Ok(frame::page(visit, visit.say("HTTP calls", "HTTP 调用"), &content))
+}
+
+/// Names a call's result, and its source.
+fn describe_outcome(visit: &Visit<'_>, answer: &Answer) -> String {
+    let outcome = match answer.verdict {
+        _ if answer.is_declined_by_operator() => visit.say("declined", "已拒绝"),
+        Verdict::Confirmed => visit.say("confirmed", "已确认"),
+        Verdict::Rejected => visit.say("rejected", "被拒绝"),
+    };
+    let source = match answer.learnt_by {
+        LearntBy::Answer => visit.say("response", "响应"),
+        LearntBy::Lookup => visit.say("lookup", "查询"),
+        LearntBy::Person => visit.say("recorded by an operator", "由操作员记录"),
+    };
+    let status = answer.status.map(|status| format!(" {status}")).unwrap_or_default();
+    format!("{outcome} · {source}{status}")
+}
+
+/// Counts the dead letters whose call is in doubt.
+pub async fn count_in_doubt(visit: &Visit<'_>, letters: &[LetterId]) -> Result<usize, PageError> {
+    let mut count = 0;
+    for chosen in &visit.config.outboxes {
+        let own = letters.iter().filter_map(|letter| match letter {
+            LetterId::Event { outbox, event_id }
+                if outbox.as_ref().is_none_or(|name| *name == chosen.name) =>
+            {
+                Some(EventId::stored(event_id.as_str()))
+            }
+            LetterId::Event { .. } | LetterId::Delivery(_) => None,
+        });
+        let ids: Vec<EventId> = own.collect();
+        if !ids.is_empty() {
+            let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
+            count += effects::keys_in_doubt(visit.config, &outbox, &ids).await?.len();
+        }
+    }
+    Ok(count)
 }
 
 /// Returns the dead letters that a requeue would refuse, because their call may have been executed.
@@ -120,7 +164,7 @@ pub async fn find_withheld(
     Ok(found)
 }
 
-/// Renders what replaces the usual buttons if no dead letter of a group can be requeued.
+/// Explains why no dead letter of a group can be requeued.
 pub fn render_withheld_notice(visit: &Visit<'_>) -> Markup {
     html! {
         p {
@@ -129,29 +173,43 @@ pub fn render_withheld_notice(visit: &Visit<'_>) -> Markup {
                 "这些 HTTP 调用可能已执行，因此不能重新入队。请逐个打开事件进行处理。",
             ))
         }
-        (actions_with_note(visit, &[("discard", visit.say("Discard", "丢弃"))], &["discard"]))
     }
 }
 
-/// Renders the actions on a DEAD event whose call is in doubt or cannot be sent again. Returns `None` for other
-/// events, which are ordinary dead letters.
+/// Renders the decisions on an unsent event: those of its call or its task, and otherwise those of a dead letter.
 pub async fn render_decisions(
     visit: &Visit<'_>,
-    outbox: &OutboxConfig,
-    store: &Outbox,
-    id: &str,
-) -> Result<Option<Markup>, PageError> {
+    (outbox, store): (&OutboxConfig, &Outbox),
+    (id, status): (&str, &str),
+    event: Option<&Event>,
+) -> Result<Markup, PageError> {
     let config = visit.config;
-    let ids = [EventId::stored(id)];
+    let is_dead = status == "DEAD";
+    let ordinary =
+        html! { @if is_dead { (dead::render_form(visit, &LetterId::of_event(config, outbox, id))) } };
     if !visit.may_act() || !config.has_effects() {
-        return Ok(None);
+        return Ok(ordinary);
+    }
+    if let Some(event) = event
+        && effects::is_plain_push(config, store, event).await?
+    {
+        return Ok(
+            html! { @if is_dead { (worker_task::render_form(visit, outbox, store, event).await) } (ordinary) },
+        );
     }
 
+    let ids = [EventId::stored(id)];
     let records = store.effects(&ids).await?;
     let in_doubt = records.doubts.get(id).filter(|record| record.doubt.is_some());
-    let is_withheld = !effects::withheld(config, store, &ids).await?.is_empty();
+    let is_withheld = is_dead && !effects::withheld(config, store, &ids).await?.is_empty();
     if in_doubt.is_none() && !is_withheld {
-        return Ok(None);
+        return Ok(ordinary);
+    }
+    if !is_dead && status != "DISCARDED" {
+        return Ok(Level::Warning.notice(visit.say(
+            "The relay is still trying to find out the call's outcome. You can record it here if the event becomes a dead letter.",
+            "relay 仍在确认此调用的结果。如果事件成为死信，可以在此记录结果。",
+        )));
     }
 
     let link = visit.link("effects", &[("outbox", &outbox.name), ("id", id)]);
@@ -162,13 +220,13 @@ pub async fn render_decisions(
         ("discard", visit.say("Discard", "丢弃")),
     ];
 
-    Ok(Some(html! {
+    Ok(html! {
         @if let Some(record) = in_doubt {
             form.card method="post" action=(link) {
                 h2 { (visit.say("The provider executed the call", "服务商已执行该调用")) }
                 p { (visit.say("Look up this idempotency key at the provider: ", "请在服务商处查询此幂等键：")) code { (text(&*record.key())) } }
                 div.actions {
-                    label { (visit.say("Provider's reference", "服务商单号")) input name="reference" required maxlength="255" autocomplete="off"; }
+                    label { (visit.say("Provider's reference", "服务商单号")) input name="reference" required pattern=".*\\S.*" maxlength="255" autocomplete="off"; }
                     (render_follow_up_choice(visit, &effects::follow_ups(config, &record.destination)))
                 }
                 (actions(visit, &[("done", visit.say("Mark as done", "标记为已完成"))]))
@@ -188,17 +246,19 @@ pub async fn render_decisions(
                 (actions_with_note(visit, &[("declined", visit.say("Mark as declined", "标记为已拒绝"))], &["declined"]))
             }
         }
-        form.card method="post" action=(link) {
-            h2 { (visit.say("The provider did not execute the call", "服务商未执行该调用")) }
-            p {
-                (visit.say(
-                    "A new call has a new idempotency key, so the provider executes it even if it executed the first.",
-                    "新调用使用新的幂等键：即使第一次调用已执行，服务商也会再次执行。",
-                ))
+        @if is_dead {
+            form.card method="post" action=(link) {
+                h2 { (visit.say("The provider did not execute the call", "服务商未执行该调用")) }
+                p {
+                    (visit.say(
+                        "A new call has a new idempotency key, so the provider executes it even if it executed the first.",
+                        "新调用使用新的幂等键：即使第一次调用已执行，服务商也会再次执行。",
+                    ))
+                }
+                (actions_with_note(visit, &buttons[usize::from(is_withheld)..], &["requeue", "renew", "discard"]))
             }
-            (actions_with_note(visit, &buttons[usize::from(is_withheld)..], &["requeue", "renew", "discard"]))
         }
-    }))
+    })
 }
 
 /// Lets the operator choose a follow-up event, if there are several.
@@ -220,22 +280,28 @@ pub async fn act(visit: &Visit<'_>) -> PageResult {
     let chosen = visit.outbox()?;
     let id = filter::read_parameter(visit, "id")?.ok_or_else(|| incomplete_form(visit))?;
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
-    if let Some(question) = ask(visit, id)? {
+    if let Some(question) = ask(visit, &outbox, id).await? {
         return Ok(question);
     }
 
     let verb = match visit.field("action") {
         Some("done") => {
-            let reference = effects::reference(visit.field("reference").unwrap_or_default().trim())?;
+            let reference = read_reference(visit)?;
             let answer =
                 (CallDecision::Done { reference: &reference }, visit.field("event").map(str::to_owned));
-            effects::resolve(config, &outbox, &EventId::stored(id), answer, &visit.audit()).await?;
+            effects::resolve(config, (chosen, &outbox), &EventId::stored(id), answer, &visit.audit()).await?;
             return Ok(HttpReply::see_other(&visit.link("event", &[("id", id)])));
         }
         Some("declined") => {
             let answer = (CallDecision::Declined, visit.field("event").map(str::to_owned));
-            effects::resolve(config, &outbox, &EventId::stored(id), answer, &visit.audit_with_note()?)
-                .await?;
+            effects::resolve(
+                config,
+                (chosen, &outbox),
+                &EventId::stored(id),
+                answer,
+                &visit.audit_with_note()?,
+            )
+            .await?;
             return Ok(HttpReply::see_other(&visit.link("event", &[("id", id)])));
         }
         Some("undone") if outbox.resolve_double(&EventId::stored(id), &visit.audit()).await? => {
@@ -247,11 +313,15 @@ pub async fn act(visit: &Visit<'_>) -> PageResult {
         Some("discard") => Verb::Discard,
         _ => return Err(incomplete_form(visit)),
     };
-    task::start(visit, verb, vec![LetterId::of_event(config, chosen, id)], visit.audit_with_note()?)
+    task::start(visit, verb, vec![LetterId::of_event(config, chosen, id)], visit.audit_with_note()?).await
+}
+
+fn read_reference(visit: &Visit<'_>) -> Result<String, PageError> {
+    Ok(effects::reference(visit.field("reference").unwrap_or_default().trim())?)
 }
 
 /// Returns the question before a decision that cannot be undone. `task` asks before a discard.
-fn ask(visit: &Visit<'_>, id: &str) -> Result<Option<HttpReply>, PageError> {
+async fn ask(visit: &Visit<'_>, outbox: &Outbox, id: &str) -> Result<Option<HttpReply>, PageError> {
     let action = visit.field("action");
     let ends = visit.say(
         "The call is not sent again, and its follow-up event is published if it has one.",
@@ -269,8 +339,18 @@ fn ask(visit: &Visit<'_>, id: &str) -> Result<Option<HttpReply>, PageError> {
         ),
         _ => return Ok(None),
     };
-    if action != Some("done") {
+    if action == Some("done") {
+        read_reference(visit)?;
+    } else {
         visit.audit_with_note()?;
     }
-    Ok(question::ask_once(visit, label, warning, &visit.link("event", &[("id", id)])))
+
+    let event_id = EventId::stored(id);
+    let event = outbox.trace(&event_id).await?.and_then(|traced| traced.event.ok());
+    let key = outbox.effects(std::slice::from_ref(&event_id)).await?.key(&event_id);
+    let subject = html! {
+        (text(id)) " · " (text(event.as_ref().map(|event| event.event_type.as_str())))
+        " · " (visit.say("idempotency key ", "幂等键 ")) (text(key.as_str()))
+    };
+    Ok(question::ask_once(visit, (label, warning), &subject, &visit.link("event", &[("id", id)])))
 }

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use consign_config::OutboxConfig;
 use consign_core::event::EventId;
 use consign_operations::changes::crossing::ConsumerChanges;
-use consign_operations::dead::LetterId;
 use consign_operations::horizon;
 use consign_operations::places::Places;
 use consign_operations::push_replay::PushReplay;
@@ -24,7 +23,7 @@ use maud::{Markup, html};
 use super::other_services::RecordList;
 use super::parts::{Level, actions, date, equivalent_command, event_link, prose, table, text};
 use super::visit::{PageError, PageResult, Visit};
-use super::{dead, following, frame, other_services, payload, search};
+use super::{following, frame, other_services, payload, search};
 use crate::lock;
 
 /// Renders the trace, followed by the payload and the actions of each outbox row that has this id.
@@ -133,8 +132,13 @@ pub fn render_facts(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
         @for facts in report.facts.chunk_by(|one, next| one.event == next.event) {
             @let event = &facts[0].event;
             @if event != title { h2 { (event_link(visit, Some(event))) } }
-            (render_verdict(visit, &TraceVerdict::of(report, event)))
-            (render_steps(visit, facts.iter()))
+            @let verdict = TraceVerdict::of(report, event);
+            (render_verdict(visit, &verdict))
+            @if verdict == TraceVerdict::KeyNotKnown {
+                p { a href=(visit.link("events", &[("status", "NEW")])) { (visit.say("Open the waiting events", "查看等待中的事件")) } }
+            } @else {
+                (render_steps(visit, facts.iter()))
+            }
             @for gap in report.unknown.iter().filter(|gap| gap.event == *event) {
                 p.quiet {
                     strong { (visit.say("Not known: ", "无法得知：")) }
@@ -223,6 +227,12 @@ pub fn render_link(visit: &Visit<'_>, RecordLink { owner, target }: &RecordLink)
         LinkTarget::DeadDelivery(number) => {
             (RecordList::DeadLetters, format!("delivery/{number}"), dead_letter)
         }
+        // A dead event's own page has its forms, and the trace already links to that page.
+        LinkTarget::DeadLetters if owner.other_service().is_none() => return html! {},
+        LinkTarget::Calls => {
+            let label = visit.say("Open the HTTP calls", "查看 HTTP 调用");
+            return html! { @if owner.other_service().is_none() { a href=(visit.link("effects", &[])) { (label) } } };
+        }
         LinkTarget::DeadLetters => (RecordList::DeadLetters, "dead".into(), dead_letter),
         LinkTarget::Conflict(number) => (RecordList::Conflicts, format!("conflict/{number}"), conflict),
         LinkTarget::Conflicts => (RecordList::Conflicts, "conflicts".into(), conflict),
@@ -243,9 +253,8 @@ async fn render_outbox_row(visit: &Visit<'_>, outbox: &OutboxConfig, id: &str) -
             (payload::render_message(visit, &event.headers, body, body.len() as u64))
         }
         @if traced.status == "NEW" { (super::act::retry_one(visit, outbox, &store, id).await?) }
-        @if traced.status == "DEAD" {
-            @let decisions = super::effects::render_decisions(visit, outbox, &store, id).await?;
-            (decisions.unwrap_or_else(|| dead::render_form(visit, &LetterId::of_event(visit.config, outbox, id))))
+        @if traced.status != "SENT" {
+            (super::effects::render_decisions(visit, (outbox, &store), (id, &traced.status), traced.event.as_ref().ok()).await?)
         }
         @if traced.status == "SENT" {
             form method="post" action=(visit.link("event", &[("outbox", &outbox.name), ("id", id)])) {

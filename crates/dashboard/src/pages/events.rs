@@ -10,11 +10,12 @@ use consign_core::route::DestinationName;
 use consign_operations::lookup_errors::of_half;
 use consign_operations::output::shortened;
 use consign_operations::reach;
-use consign_operations::trace::reception::Reception;
+use consign_operations::trace::reception::{self, Reception};
 use consign_store::Outbox;
 use consign_store::criteria::{Count, Criteria, FoundEvent, Position};
 use consign_store::mapping::STATUSES;
 use consign_store::operators::local_time::LocalTimes;
+use consign_store::outbox::ordered::blockers::{Turn, find_turns};
 use consign_store::record::DeadEvent;
 use maud::{Markup, html};
 
@@ -61,6 +62,19 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     let page = of_half(visit.config.produces(), page.map_err(Into::into))?;
     let times = read_due_times(&store, &page.items, page.next.as_ref()).await;
 
+    let ids: Vec<&str> = page.items.iter().map(|found| &*found.event.event_id).collect();
+    let mut turns = HashMap::new();
+    if status == "NEW" && !ids.is_empty() {
+        turns =
+            find_turns(&store, outbox.append_only.as_ref(), visit.config.relay.settings.order, &ids).await?;
+    }
+    // The search shows the outcomes of an aggregate's newest events, and continues here.
+    let mut outcomes = None;
+    if status == "SENT" && criteria.key.is_some() {
+        let places = super::event::open_places(visit).await;
+        outcomes = Some(Box::pin(reception::read_all(&places, &outbox.name, &ids)).await?);
+    }
+
     let fields = filter::active_fields(visit);
     let link = |outbox: &str, status: &str, more: &[(&str, &str)]| {
         visit.link("events", &[&[("outbox", outbox), ("status", status)], &*fields, more].concat())
@@ -91,7 +105,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
             }
         }
         (retry)
-        (list(visit, &outbox.name, &page.items, &times, None))
+        (list(visit, &outbox.name, &page.items, (&times, &turns), outcomes.as_ref()))
         @if let Some(next) = &page.next {
             @let link = link(&outbox.name, status, &[("order", order), ("due", &next.due_at), ("id", &next.event_id)]);
             (filter::next(visit, &link, page.is_cut.then(|| local_date(&times, &*next.due_at))))
@@ -142,7 +156,7 @@ pub fn list(
     visit: &Visit<'_>,
     outbox: &str,
     events: &[FoundEvent],
-    times: &LocalTimes,
+    (times, turns): (&LocalTimes, &HashMap<String, Turn>),
     outcomes: Option<&HashMap<String, Vec<Reception>>>,
 ) -> Markup {
     // A search also lists the outboxes of other services, which have no page here.
@@ -151,7 +165,7 @@ pub fn list(
         html! {
             @match outcomes.map(|all| all.get(&event.event_id)) {
                 Some(Some(of_event)) => (receptions::render(visit, of_event)),
-                Some(None) => { " " span.step { (text(&*event.status)) } }
+                Some(None) => { " " span.step { (text(describe_status(visit, &event.status))) } }
                 None => {}
             }
         }
@@ -169,7 +183,14 @@ pub fn list(
             filter_link("type", &event.event_type),
             destination.map_or_else(|| text(None), |name| filter_link("destination", name)),
             search_link(visit, event.aggregate_id.as_deref()),
-            local_date(times, due_at.as_deref()),
+            // The relay postpones such an event, so its due time says nothing.
+            match turns.get(&event.event_id) {
+                Some(Turn::Behind { event_id, .. }) => {
+                    html! { (visit.say("after ", "等待 ")) (event_link(visit, Some(event_id))) }
+                }
+                Some(Turn::Next) => text(visit.say("next", "即将轮到")),
+                None => local_date(times, due_at.as_deref()),
+            },
             html! { span.date { (text(age.map(|age| format_duration(age.as_secs_f64())).as_deref())) } },
             html! { (event.attempts) },
             text(event.last_error.as_ref().map(|reason| shortened(reason, REASON_SHOWN)).as_deref()),
@@ -181,6 +202,18 @@ pub fn list(
         ["事件", "类型", "目的地", "聚合", "可发送时间", "已等待", "尝试次数", "最近的错误"],
     );
     html! { @if !events.is_empty() { div.events { (table(headings, rows)) } } }
+}
+
+/// Names the state of an event that has no outcome at a consumer.
+fn describe_status<'s>(visit: &Visit<'_>, status: &'s str) -> &'s str {
+    match status {
+        "NEW" => visit.say("waiting", "等待中"),
+        "SENDING" => visit.say("sending", "发送中"),
+        "SENT" => visit.say("sent", "已发送"),
+        "DEAD" => visit.say("dead letter", "死信"),
+        "DISCARDED" => visit.say("discarded", "已丢弃"),
+        other => other,
+    }
 }
 
 /// Renders the groups from the sampler's last poll, if this process samples the outbox.

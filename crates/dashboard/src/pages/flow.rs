@@ -14,13 +14,11 @@ use consign_core::declared::Handling;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
 use consign_operations::pause::Pausable;
-use hyper::header::REFRESH;
 use maud::{Markup, html};
 
-use super::act;
-use super::frame;
 use super::parts::{Level, equivalent_command, format_number, prose, table, tabs, text};
 use super::visit::{PageError, PageResult, Visit};
+use super::{act, following, frame};
 use crate::board::Figures;
 use crate::sampler;
 
@@ -43,10 +41,19 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         [text(process.name.as_str()), text(process.command.as_str()), text(process.version.as_str()), state]
     });
 
+    // The processes report the end of a pause a few seconds late.
+    let is_resuming = |name: &str| {
+        figures.sum(DESTINATION_PAUSED, &[name]) > Some(0.0)
+            && matches!(&pauses, Ok(Some(all)) if !all.iter().any(|it| it.is(Pausable::Destination, name)))
+    };
+    let is_changing = act::new_pauses(&pauses).next().is_some()
+        || config.destinations.keys().any(|name| is_resuming(name.as_str()));
+
     let destinations = config.destinations.keys().map(|name| {
         let failing = figures.sum(FAILING_EVENTS, &[name.as_str()]).unwrap_or_default();
         let state = match figures.sum(ACCEPTING, &[name.as_str()]) {
             _ if act::new_pauses(&pauses).any(|it| it.is(Pausable::Destination, name.as_str())) => act::render_pausing(visit),
+            _ if is_resuming(name.as_str()) => Level::Warning.mark(visit.say("resuming", "正在恢复")),
             _ if figures.sum(DESTINATION_PAUSED, &[name.as_str()]) > Some(0.0) => Level::Warning.mark(visit.say("paused", "已暂停")),
             _ if failing > 0.0 => Level::Bad.mark(html! {
                 a href=(visit.link("events", &[("status", "NEW"), ("destination", name.as_str())])) { (visit.say("failing events: ", "发送失败的事件：")) (format_number(failing)) }
@@ -94,12 +101,9 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
         (act::render_pauses(visit, &pauses))
         @for tables in partition_tables { (tables) }
         (equivalent_command(visit, &["status"]))
+        @if is_changing { (following::render_reload(visit, "flow", "pauses")) }
     };
-    let page = frame::page(visit, visit.say("Flow", "链路"), &content);
-    let Some(pause) = act::new_pauses(&pauses).next() else { return Ok(page) };
-    // A browser only scrolls, and does not reload, if an address differs in nothing but its fragment.
-    let next = visit.link("flow", &[("age", &pause.age.as_millis().to_string())]);
-    Ok(page.with_header(REFRESH, &format!("2; url={next}#pauses")))
+    Ok(frame::page(visit, visit.say("Flow", "链路"), &content))
 }
 
 /// Renders the number of a consumer's parked messages and failing pushes. `pushes_to` is its own destination, if any.

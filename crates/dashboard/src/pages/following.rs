@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use hyper::header::REFRESH;
-use maud::Markup;
+use maud::{Markup, html};
 
 use super::parts::Level;
 use super::visit::Visit;
@@ -39,4 +39,11 @@ pub fn render_notice(visit: &Visit<'_>) -> Markup {
 /// Makes the browser reload the page soon, if the outcome `is_pending`.
 pub fn reload_while(is_pending: bool, page: HttpReply) -> HttpReply {
     if is_pending { page.with_header(REFRESH, "2") } else { page }
+}
+
+/// Reloads a page that has forms, at this fragment. The page's script waits while the user types a note.
+pub fn render_reload(visit: &Visit<'_>, path: &str, fragment: &str) -> Markup {
+    // A browser only scrolls, and does not reload, if an address differs in nothing but its fragment.
+    let next = format!("{}#{fragment}", visit.link(path, &[("at", &unix_time().as_millis().to_string())]));
+    html! { noscript data-reload=(next) { meta http-equiv="refresh" content={ "2; url=" (next) }; } }
 }

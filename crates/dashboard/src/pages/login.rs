@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use consign_config::Token;
+use consign_operations::output::config_flag::with_user_command;
 use hyper::StatusCode;
 use hyper::header::SET_COOKIE;
 use maud::html;
@@ -26,7 +27,7 @@ pub fn render_form(visit: &Visit<'_>, refusal: AuthRefusal) -> HttpReply {
         } @else if visit.site.gate.settings.local_token.is_some() {
             p {
                 (visit.say("Open the link that this command prints: ", "请打开这条命令输出的链接："))
-                code { "consign dashboard" }
+                code { (with_user_command("consign dashboard")) }
             }
             p {
                 (visit.say(

@@ -48,11 +48,10 @@ pub fn text<'t>(stored: impl Into<Option<&'t str>>) -> Markup {
 ///
 /// No command becomes a link, because the message may be about another service, or come from a payload.
 pub fn prose(message: &str) -> Markup {
-    let message = with_config_flag(message);
     let is_word =
         |word: &str| !word.is_empty() && word.bytes().all(|it| it.is_ascii_lowercase() || it == b'_');
     let mut html = String::new();
-    let mut rest = message.as_str();
+    let mut rest = message;
     while let Some((before, after)) = rest.split_once('`') {
         // In a sentence, a key follows a word in lower case. In SQL, an identifier follows a keyword or a comma.
         let follows_word = before.strip_suffix(' ').and_then(|it| it.rsplit(' ').next()).is_some_and(is_word);
@@ -60,16 +59,16 @@ pub fn prose(message: &str) -> Markup {
             code.starts_with("consign ") || follows_word && is_word(code) && !after.starts_with(".`")
         });
         let piece = html! {
-            (text(before))
+            (text(with_config_flag(before).as_str()))
             @match span {
-                Some((code, _)) => code { (text(code)) },
+                Some((code, _)) => code { (text(with_config_flag(code).as_str())) },
                 None => "`",
             }
         };
         html += &piece.0;
         rest = span.map_or(after, |(_, after)| after);
     }
-    PreEscaped(html + &text(rest).0)
+    PreEscaped(html + &text(with_config_flag(rest).as_str()).0)
 }
 
 /// Renders a time that is in UTC.
@@ -148,7 +147,12 @@ pub fn equivalent_command(visit: &Visit<'_>, words: &[&str]) -> Markup {
             None => shell_word(word),
         };
     }
-    html! { p.command { code { (with_config_flag(&line)) } button type="button" data-copy hidden { (visit.say("Copy", "复制")) } } }
+    render_command(visit, &line)
+}
+
+/// Renders a command that is already quoted, with its Copy button.
+pub fn render_command(visit: &Visit<'_>, line: &str) -> Markup {
+    html! { p.command { code { (with_config_flag(line)) } button type="button" data-copy hidden { (visit.say("Copy", "复制")) } } }
 }
 
 pub fn event_link(visit: &Visit<'_>, event_id: Option<&str>) -> Markup {

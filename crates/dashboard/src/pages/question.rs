@@ -1,6 +1,6 @@
 //! The question before an action on one record that cannot be undone. `selection` asks about lists of dead letters.
 
-use maud::html;
+use maud::{Markup, html};
 
 use super::frame;
 use super::parts::{Level, text};
@@ -8,9 +8,14 @@ use super::submissions::render_form_id;
 use super::visit::Visit;
 use crate::reply::HttpReply;
 
-/// Returns the question, unless the request is its answer. `label` names the action and its count, and `record` is the
-/// page to which Cancel leads.
-pub fn ask_once(visit: &Visit<'_>, label: &str, warning: &str, record: &str) -> Option<HttpReply> {
+/// Returns the question, unless the request is its answer. `label` names the action and its count, `subject` identifies
+/// the record, and `record` is the page to which Cancel leads.
+pub fn ask_once(
+    visit: &Visit<'_>,
+    (label, warning): (&str, &str),
+    subject: &Markup,
+    record: &str,
+) -> Option<HttpReply> {
     if visit.field("count") == Some("1") {
         return None;
     }
@@ -23,6 +28,7 @@ pub fn ask_once(visit: &Visit<'_>, label: &str, warning: &str, record: &str) -> 
     let typed = typed.map(|(name, label)| visit.field(name).map(|value| (name, label, value)));
     let content = html! {
         (Level::Warning.notice(html! { (warning) (visit.say(" This cannot be undone.", "此操作无法撤销。")) }))
+        p { strong { (subject) } }
         @for (_, label, value) in typed.iter().flatten() { p { (label) (text(*value)) } }
         form.actions method="post" action=(visit.link_to_self(None)) {
             (render_form_id())

@@ -17,8 +17,13 @@ pub fn render(visit: &Visit<'_>, receptions: &[Reception]) -> Markup {
 pub const fn level_of(state: &ReceptionState) -> Level {
     use ReceptionState as State;
     match state {
-        State::Applied | State::Stored | State::Skipped | State::Resolved => Level::Good,
-        State::Awaited | State::Parked(_) | State::NoRecord | State::Unknown(_) => Level::Warning,
+        State::Applied | State::Stored | State::Skipped => Level::Good,
+        State::Discarded
+        | State::Kept
+        | State::Awaited
+        | State::Parked(_)
+        | State::NoRecord
+        | State::Unknown(_) => Level::Warning,
         State::Dead { .. } | State::Conflict(_) | State::PartlyApplied => Level::Bad,
     }
 }
@@ -29,7 +34,8 @@ fn render_one(visit: &Visit<'_>, Reception { consumer, owner, state }: &Receptio
         State::Applied => visit.say("applied", "已生效"),
         State::Stored => visit.say("stored for a push", "已暂存，等待推送"),
         State::Skipped => visit.say("skipped as a duplicate, or not needed", "重复或无需处理，已跳过"),
-        State::Resolved => visit.say("resolved by an operator", "已由操作员处理"),
+        State::Discarded => visit.say("not applied: discarded", "未生效：已丢弃"),
+        State::Kept => visit.say("not applied: the earlier message was kept", "未生效：保留了先到的消息"),
         State::Awaited => visit.say("not applied yet", "尚未生效"),
         State::Parked(_) => visit.say("waits for a retry", "等待重试"),
         State::Dead { .. } => visit.say("dead letter", "死信"),

@@ -5,6 +5,9 @@
 //! (right). A *run* is one recorded execution of it. The page only reads those records, and [`crate::schedule`]
 //! runs the checks. It also shows continuous verification, which compares only new events.
 
+use std::collections::HashSet;
+
+use consign_core::printed::shell_option;
 use consign_operations::problems::causes::ProblemGroup;
 use consign_operations::problems::consumers::verification_problems;
 use consign_operations::reconcile::continuous::losses::check_reported;
@@ -12,16 +15,16 @@ use consign_operations::reconcile::continuous::report::VerificationReport;
 use consign_operations::reconcile::outcome::Unverified;
 use consign_operations::reconcile::{Discrepancy, Options, Reconciler, checks};
 use consign_store::Database;
-use consign_store::reconcile::{DiscrepancyRecord, Run};
+use consign_store::reconcile::{DiscrepancyRecord, NAMED_MAX, Run};
 use hyper::header::REFRESH;
 use maud::{Markup, html};
 
 use super::parts::{
-    Level, ROWS, actions, date, equivalent_command, event_link, format_number, prose, search_link, table,
-    text,
+    Level, ROWS, actions, date, equivalent_command, event_link, format_number, prose, render_command,
+    search_link, table, text,
 };
 use super::visit::{PageError, PageResult, Visit};
-use super::{frame, problems, verification};
+use super::{filter, frame, problems, verification};
 use crate::real;
 use crate::reply::HttpReply;
 use crate::schedule::RunState;
@@ -36,9 +39,9 @@ struct ShownRun {
     run: Option<Run>,
     /// The run's first row in `consign_discrepancy`, which says if something was not verified.
     first_row: Option<DiscrepancyRecord>,
-    /// Only the latest run keeps its discrepancy rows. An earlier one may have left events unverified, so it is
-    /// never shown as "consistent".
-    is_latest: bool,
+    /// Whether the run can be shown as "consistent". Only the latest run keeps the rows that say what it has left
+    /// unverified, and continuous verification may have found a loss since.
+    is_current: bool,
 }
 
 pub async fn show(visit: &Visit<'_>) -> PageResult {
@@ -49,14 +52,16 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     // Read the state first, so that the history is at least as recent.
     let state = visit.site.dashboard.schedule.state();
     let database = &visit.store(None).await?.home;
+    let (reports, _) = VerificationReport::read_all(visit.config, database).await;
     let mut last_runs = Vec::new();
     for check in checks(visit.config) {
         let run = database.runs(&check, 1).await?.pop();
         let first_row = database.discrepancies(&check, 0, 1).await?.pop();
-        last_runs.push(ShownRun { check, run, first_row, is_latest: true });
+        let mut own = reports.iter().filter(|report| report.consumer.trim_end_matches(":pushed") == check);
+        let is_current = own.all(|report| reported_events(report) == 0);
+        last_runs.push(ShownRun { check, run, first_row, is_current });
     }
     let is_running = matches!(state, RunState::Running(_));
-    let (reports, _) = VerificationReport::read_all(visit.config, database).await;
 
     let content = html! {
         (render_verification(visit, &reports))
@@ -92,32 +97,29 @@ pub async fn run(visit: &Visit<'_>) -> PageResult {
 async fn show_check(visit: &Visit<'_>, check: &str) -> PageResult {
     let database = &visit.store(None).await?.home;
     let from: u32 = visit.field("from").and_then(|from| from.parse().ok()).unwrap_or(0);
-    let found = database.discrepancies(check, from, ROWS).await?;
-
-    let mut first_row = database.discrepancies(check, 0, 1).await?.pop();
-    let mut history = Vec::new();
-    for run in database.runs(check, RUNS).await? {
-        let is_latest = history.is_empty();
-        history.push(ShownRun {
-            check: check.to_owned(),
-            run: Some(run),
-            first_row: first_row.take(),
-            is_latest,
-        });
-    }
+    let stored = database.discrepancies(check, 0, NAMED_MAX).await?;
     let (mut reports, _) = VerificationReport::read_all(visit.config, database).await;
     // The report on a consumer's push handler is named `CONSUMER:pushed`.
     reports.retain(|report| report.consumer.trim_end_matches(":pushed") == check);
+    let reported: u64 = reports.iter().map(reported_events).sum();
 
-    let has_losses = reports.iter().any(|it| it.missing + it.overdue > 0);
-    let mut lost = if has_losses && from == 0 {
-        Box::pin(list_losses(visit, database, check)).await?
-    } else {
-        Vec::new()
-    };
-    lost.retain(|lost| found.iter().all(|found| found.event_id != lost.event_id));
+    let mut history = Vec::new();
+    for run in database.runs(check, RUNS).await? {
+        let first_row = stored.first().filter(|_| history.is_empty()).cloned();
+        let is_current = history.is_empty() && reported == 0;
+        history.push(ShownRun { check: check.to_owned(), run: Some(run), first_row, is_current });
+    }
+    let latest = history.first().and_then(|shown| shown.run.as_ref()?.outcome.as_ref().ok());
+    let is_cut =
+        stored.len() == NAMED_MAX as usize && latest.is_some_and(|it| it.discrepancies() >= NAMED_MAX.into());
 
-    let rows = lost.iter().chain(&found).map(|found| {
+    let mut all =
+        if reported > 0 { Box::pin(list_losses(visit, database, check)).await? } else { Vec::new() };
+    let stored_events: HashSet<_> = stored.iter().map(|found| &found.event_id).collect();
+    all.retain(|lost| !stored_events.contains(&lost.event_id));
+    all.extend(stored);
+
+    let rows = all.iter().skip(from as usize).take(ROWS as usize).map(|found| {
         // These details quote business values, which the user may not be allowed to see.
         let shows_values = found.kind == "different" && found.place.is_none();
         [
@@ -138,16 +140,29 @@ async fn show_check(visit: &Visit<'_>, check: &str) -> PageResult {
     let content = html! {
         (render_verification(visit, &reports))
         (table(headings, rows))
-        @if found.is_empty() && !has_losses { p.notice { (visit.say("No discrepancies are recorded.", "这里没有差异记录。")) } }
-        @if found.len() == ROWS as usize { p { a rel="next" href=(next) { (visit.say("Next page", "下一页")) } } }
+        @if all.is_empty() && reported == 0 { p.notice { (visit.say("No discrepancies are recorded.", "这里没有差异记录。")) } }
+        @if all.len() > from as usize + ROWS as usize {
+            (filter::next(visit, &next, None))
+        } @else if is_cut {
+            (Level::Warning.notice(visit.say(
+                format!("A run stores only its first {NAMED_MAX} discrepancies. Repair them, and run the check again."),
+                format!("每次对账只保存前 {NAMED_MAX} 条差异。请先修复它们，再重新对账。"),
+            )))
+        }
         h2 { (visit.say("History", "历史")) }
         (render_runs(visit, &history))
-        (equivalent_command(visit, &["reconcile", "--check", check, "--repair"]))
+        // A full check skips recent events, and refuses a large repair.
+        (render_command(visit, &format!("consign reconcile {} {}--repair", shell_option("--check", check), if reported > 0 { "--reported " } else { "" })))
     };
     Ok(frame::page(visit, check, &content))
 }
 
-/// Returns the first events that continuous verification reports as lost. No run need have stored them yet.
+/// Returns the number of events that continuous verification warns of.
+fn reported_events(report: &VerificationReport) -> u64 {
+    report.missing + report.overdue + report.gone_events()
+}
+
+/// Returns the events that continuous verification reports as lost. No run need have stored them yet.
 async fn list_losses(
     visit: &Visit<'_>,
     home: &Database,
@@ -158,7 +173,7 @@ async fn list_losses(
     let reconciler = Reconciler::open(&config, options, &|_| {}).await;
     let Some(checked) = check_reported(&reconciler, home).await.pop() else { return Ok(Vec::new()) };
     let outcome = checked.outcome.map_err(anyhow::Error::msg)?;
-    Ok(outcome.named.iter().take(ROWS as usize).map(Discrepancy::record).collect())
+    Ok(outcome.named.iter().map(Discrepancy::record).collect())
 }
 
 /// Shows what the continuous verification has found, which may be newer than any run. A report that could not be read
@@ -175,7 +190,7 @@ fn render_verification(visit: &Visit<'_>, reports: &[VerificationReport]) -> Mar
 }
 
 fn render_runs(visit: &Visit<'_>, runs: &[ShownRun]) -> Markup {
-    let rows = runs.iter().map(|ShownRun { check, run, first_row, is_latest }| {
+    let rows = runs.iter().map(|ShownRun { check, run, first_row, is_current }| {
         let check = check.as_str();
         let run = run.as_ref();
         let warning = |label: &str, row: &DiscrepancyRecord| {
@@ -199,12 +214,19 @@ fn render_runs(visit: &Visit<'_>, runs: &[ShownRun]) -> Markup {
                     "not known yet: some keys were skipped, usually because they are too recent",
                     "尚无结论：部分键未判定，通常是因为它们太新",
                 )),
-                _ if *is_latest => Level::Good.mark(visit.say("consistent", "一致")),
+                _ if *is_current => Level::Good.mark(visit.say("consistent", "一致")),
                 _ => text(visit.say("no discrepancy found", "未发现差异")),
             },
         };
 
         let counts = outcome.and_then(Result::ok);
+        let is_declared = visit.config.reconcile.checks.iter().any(|declared| declared.name == check);
+        let excused = counts.filter(|_| !is_declared).map_or(0, |it| it.left.saturating_sub(it.right + it.missing + it.unjudged));
+        let explanation = visit.say(
+            format!("Expected keys that need no record: {excused}. They were discarded, superseded or duplicates, or their loss was accepted."),
+            format!("应有的键中有 {excused} 个无需记录：已被丢弃、被取代、属于重复，或其丢失已被接受。"),
+        );
+        let result = html! { (result) @if excused > 0 { span.cause.quiet { (explanation) } } };
         let count_cell = |count: Option<u64>| text(count.map(|count| format_number(real(count))).as_deref());
         let name = html! { a href=(visit.link("reconcile", &[("check", check)])) { (text(check)) } };
         [

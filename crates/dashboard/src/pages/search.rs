@@ -12,7 +12,7 @@ use consign_operations::places::Places;
 use consign_operations::trace::history::HistorySearch;
 use consign_operations::trace::readable::make_readable;
 use consign_operations::trace::report::{Evidence, Gap, Reason, Report};
-use consign_operations::trace::{Tracer, reception};
+use consign_operations::trace::{Tracer, reception, turns};
 use consign_store::Outbox;
 use consign_store::criteria::Criteria;
 use consign_store::trace::Sought;
@@ -160,11 +160,12 @@ async fn search_aggregate(
     let times = events::read_due_times(store, &found, None).await;
     let ids: Vec<&str> = searched.events.iter().map(String::as_str).collect();
     let outcomes = Box::pin(reception::read_all(places, name, &ids)).await;
+    let turns = Box::pin(turns::read_all(places, name, &ids)).await;
     let section = html! {
-        @for failure in failure.iter().chain(outcomes.as_ref().err()) { (Level::Bad.notice(prose(&failure.text))) }
+        @for failure in failure.iter().chain(outcomes.as_ref().err()).chain(turns.as_ref().err()) { (Level::Bad.notice(prose(&failure.text))) }
         @if !searched.events.is_empty() {
             h2 { (visit.say("Events of this aggregate", "此聚合的事件")) " · " (name) }
-            (events::list(visit, name, &found, &times, Some(outcomes.as_ref().unwrap_or(&HashMap::new()))))
+            (events::list(visit, name, &found, (&times, turns.as_ref().unwrap_or(&HashMap::new())), Some(outcomes.as_ref().unwrap_or(&HashMap::new()))))
             (equivalent_command(visit, &["trace", "--aggregate", sought]))
         }
     };
@@ -222,7 +223,7 @@ async fn search_prefix(visit: &Visit<'_>, outbox: &OutboxConfig, sought: &str) -
         @if !page.items.is_empty() {
             h2 { (visit.say("Ids that start with this text", "以此开头的事件 ID")) (render_outbox_name(visit, outbox)) }
         }
-        (events::list(visit, &outbox.name, &page.items, &times, Some(&HashMap::new())))
+        (events::list(visit, &outbox.name, &page.items, (&times, &HashMap::new()), Some(&HashMap::new())))
         @match &page.next {
             Some(next) if page.is_cut => {
                 @let link = visit.link("search", &[("q", sought), ("outbox", &outbox.name), ("after", next)]);

@@ -1,6 +1,6 @@
 //! The dead letters that an operator has selected in a form, and the question before an action on them.
 //!
-//! The field `id` has one dead letter, and `all` has those of a whole group. Both name each dead letter, so that an
+//! The field `id` has one dead letter, and `all` has those of a whole group or page. Both name each dead letter, so that an
 //! action never includes one that arrived after the page was rendered.
 
 use std::collections::HashSet;
@@ -42,20 +42,20 @@ pub fn form_link(visit: &Visit<'_>) -> String {
     visit.link("dead", &fields)
 }
 
-/// Renders the checkbox that selects a whole group, also without JavaScript.
-pub fn render_select_all(visit: &Visit<'_>, group: &[LetterId], selected: &[LetterId]) -> Markup {
-    let count = group.len();
-    let values: Vec<String> = group.iter().map(form_value).collect();
+/// Renders the checkbox that selects all of `letters`, also without JavaScript.
+pub fn render_select_all(label: &str, letters: &[LetterId], selected: &[LetterId]) -> Markup {
+    let values: Vec<String> = letters.iter().map(form_value).collect();
     html! {
         label {
-            input type="checkbox" name="all" value=(values.join(" ")) checked[group.iter().all(|id| selected.contains(id))];
-            (visit.say(format!("Select all {count}"), format!("全选（{count} 条）")))
+            input type="checkbox" name="all" value=(values.join(" ")) checked[letters.iter().all(|id| selected.contains(id))];
+            (label)
         }
     }
 }
 
-/// Renders the page that names the number of dead letters, and asks whether to discard or requeue them.
-pub fn ask(visit: &Visit<'_>, verb: Verb, letters: &[LetterId]) -> HttpReply {
+/// Renders the page that names the number of dead letters, and asks whether to discard or requeue them. `in_doubt`
+/// of them have a call that may have been executed.
+pub fn ask(visit: &Visit<'_>, verb: Verb, letters: &[LetterId], in_doubt: usize) -> HttpReply {
     let count = letters.len();
     let noun = if count == 1 { "dead letter" } else { "dead letters" };
     let (action, label, warning) = match verb {
@@ -80,6 +80,12 @@ pub fn ask(visit: &Visit<'_>, verb: Verb, letters: &[LetterId]) -> HttpReply {
 
     let content = html! {
         (Level::Warning.notice(warning))
+        @if in_doubt > 0 {
+            (Level::Warning.notice(visit.say(
+                format!("Calls that may have been executed: {in_doubt}. A discard undoes none, and their pages keep their keys."),
+                format!("其中 {in_doubt} 个调用可能已执行。丢弃不会撤销它们，事件页面仍保留其幂等键。"),
+            )))
+        }
         ul {
             @for id in letters.iter().take(LISTED_MAX) { li { (letter_link(visit, id)) } }
             @if unlisted > 0 { li { (visit.say(format!("and {unlisted} more"), format!("另有 {unlisted} 条"))) } }

@@ -23,10 +23,12 @@ const TASKS_MAX: usize = 16;
 /// Starts a task, and redirects to its page. If the list is full, the oldest finished task is dropped.
 ///
 /// A discard, and a requeue of several dead letters, first get a question. Its form confirms their number.
-pub fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit) -> PageResult {
+pub async fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit) -> PageResult {
     let is_confirmed = visit.field("count") == Some(letters.len().to_string().as_str());
     if (verb == Verb::Discard || letters.len() > 1) && !is_confirmed {
-        return Ok(selection::ask(visit, verb, &letters));
+        let in_doubt =
+            if verb == Verb::Discard { super::effects::count_in_doubt(visit, &letters).await? } else { 0 };
+        return Ok(selection::ask(visit, verb, &letters, in_doubt));
     }
 
     let mut tasks = lock(&visit.site.tasks);
@@ -80,8 +82,7 @@ pub fn show(visit: &Visit<'_>) -> PageResult {
         let result = match (result, states.get(id)) {
             (Err(why), _) => Level::Warning.mark(prose(why.as_str())),
             (Ok(meaning), state) => html! {
-                @let line = format!("{}: {meaning}", task.verb.done());
-                @if task.verb == Verb::Discard { (Level::Good.mark(line)) } @else { (line) }
+                (task.verb.done()) ": " (prose(meaning))
                 @if let Some(state) = state { (render_state(visit, state)) }
             },
         };

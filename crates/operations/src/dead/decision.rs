@@ -45,6 +45,9 @@ struct Decided {
 /// Warning for an event whose earlier publish had an unknown outcome.
 const MAYBE_SENT: &str = "; an earlier publish may already have reached its consumers";
 
+const STAYS_IN_DOUBT: &str =
+    "; its HTTP call may have been executed, and `consign trace` still shows its key";
+
 /// Warning for exclusive mode, where the leader publishes rows while they are still NEW.
 const MAYBE_READ: &str =
     "; if the event was due, the leader may already have read it and will still publish it";
@@ -135,6 +138,7 @@ impl Decider<'_> {
         }
         let Decided { changed, mut failed } = self.execute(verb, &allowed).await?;
         let maybe_sent = self.find_maybe_sent(batch).await;
+        let in_doubt = self.find_discarded_doubts(verb, batch).await;
         let requeued: Vec<i64> =
             changed.iter().filter(|_| verb != Verb::Discard).filter_map(delivery_id).collect();
         let later_events = if requeued.is_empty() {
@@ -145,7 +149,9 @@ impl Decider<'_> {
 
         let mut results = Vec::with_capacity(batch.len());
         for id in batch {
-            let warning = if maybe_sent.contains(id) {
+            let warning = if event_id(id).is_some_and(|id| in_doubt.contains_key(id.as_str())) {
+                STAYS_IN_DOUBT
+            } else if maybe_sent.contains(id) {
                 MAYBE_SENT
             } else if verb == Verb::Discard
                 && self.config.outboxes.iter().any(|it| self.config.has_leader(it))
@@ -193,6 +199,19 @@ impl Decider<'_> {
         };
         let found = query.await.unwrap_or_default();
         found.into_iter().map(|event_id| LetterId::Event { outbox: name.clone(), event_id }).collect()
+    }
+
+    /// Returns the calls that a discard leaves in doubt, or none if the query fails.
+    async fn find_discarded_doubts(&self, verb: Verb, batch: &[LetterId]) -> HashMap<String, String> {
+        let (Verb::Discard, [LetterId::Event { outbox: name, .. }, ..]) = (verb, batch) else {
+            return HashMap::new();
+        };
+        let query = async {
+            let outbox = self.store.outbox(letter::outbox(self.config, name.as_deref())?)?;
+            let ids: Vec<EventId> = batch.iter().filter_map(event_id).collect();
+            effects::keys_in_doubt(self.config, &outbox, &ids).await
+        };
+        query.await.unwrap_or_default()
     }
 
     async fn execute(&self, verb: Verb, batch: &[LetterId]) -> anyhow::Result<Decided> {

@@ -19,4 +19,6 @@ pub enum LinkTarget {
     DeadLetters,
     /// A conflict whose id the trace does not know.
     Conflicts,
+    /// The list that has a call which was executed twice.
+    Calls,
 }

@@ -12,8 +12,10 @@ use consign_store::criteria::{Criteria, FoundEvent};
 use tokio::time::Instant;
 
 use super::by_id::FailedLookups;
+use super::duplicates;
 use super::keys::RecordsOfKey;
 use super::search::EVENTS_MAX;
+use super::task::{self, TaskSearch};
 use crate::places::{Answer, Places, Sender, query};
 use crate::reconcile::records::{Expectation, Recipient};
 use crate::{push, reach};
@@ -51,7 +53,13 @@ pub async fn find(
     let recipients = Recipient::all(places);
     let marked_pushes = || records.iter().filter(|it| it.is_of_handler).flat_map(RecordsOfKey::events);
     let mut found = NamedEvents::default();
-    for sender in &places.senders {
+    let may_be_of_task = !is_event_id && is_derived(text) && records.iter().all(RecordsOfKey::is_absent);
+    if may_be_of_task {
+        Box::pin(task::find_events(places, (text, TaskSearch::Unfinished), &mut found, failures)).await;
+    }
+
+    let is_of_task = !found.events.is_empty();
+    for sender in places.senders.iter().filter(|_| !is_of_task) {
         let readers = || recipients.iter().filter(|it| !is_event_id && it.reads_from(sender));
         let lacks_record = |name: &str| records.iter().any(|it| it.name == name && it.is_absent());
         let mut target = ScanTarget {
@@ -65,6 +73,21 @@ pub async fn find(
         if let Err(failure) = Box::pin(search_outbox(sender, target, &mut found)).await {
             failures.add(sender, failure);
         }
+
+        for consumer in readers().filter(|it| may_compute(it, text)) {
+            let of_consumer = records.iter().find(|it| it.name == consumer.name && !it.is_of_handler);
+            let Some(original) = of_consumer.and_then(|it| it.marker()?.traced.event_id.as_deref()) else {
+                continue;
+            };
+            match Box::pin(duplicates::find(sender, consumer, text, original)).await {
+                Ok(events) => found.events.extend(events),
+                Err(failure) => failures.add(sender, failure),
+            }
+        }
+    }
+    if may_be_of_task && found.events.is_empty() {
+        Box::pin(task::find_events(places, (text, TaskSearch::Finished), &mut found, failures)).await;
+        found.is_partial &= found.events.is_empty();
     }
 
     found.has_more = found.events.len() > EVENTS_MAX as usize;

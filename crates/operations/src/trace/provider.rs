@@ -9,6 +9,7 @@ use consign_core::effect::{LearntBy, Verdict};
 use consign_store::effect::{EffectRecords, ResultRecord};
 
 use super::Contents;
+use super::links::LinkTarget;
 use super::report::{Evidence, Handoff, Reason, TraceLines};
 use crate::effects::Open;
 use crate::places::{self, Answer, Sender};
@@ -37,12 +38,14 @@ pub fn report(
     };
 
     if let Some(result) = records.results.get(id) {
-        report_result(lines, sender, result, contents);
+        report_result(lines, sender, result, status, contents);
     }
 
     // A push to a handler that deduplicates is simply retried, so an unknown outcome is not reported as a
     // doubt.
     let retries_safely = push::retries_safely(config, destination);
+    let key = records.reference(id).filter(|_| retries_safely);
+    let of_key = key.map(|key| format!(" with the business key {key}")).unwrap_or_default();
     match records
         .doubt(id)
         .filter(|_| !retries_safely)
@@ -56,17 +59,16 @@ pub fn report(
         }
         None if records.results.contains_key(id) => {}
         None if status == Some("DISCARDED") => {
-            lines.fact(
-                here,
-                Evidence::Recorded,
-                None,
-                "no result is recorded, and no further request is made",
-            );
+            let text = format!("no result is recorded{of_key}, and no further request is made");
+            lines.fact(here, Evidence::Recorded, None, text);
         }
         None if retries_safely => {
-            let key =
-                records.reference(id).map(|key| format!(" with the business key {key}")).unwrap_or_default();
-            lines.fact(here, Evidence::Missing, None, format!("the handler has not accepted the push{key}"));
+            lines.fact(
+                here,
+                Evidence::Missing,
+                None,
+                format!("the handler has not accepted the push{of_key}"),
+            );
         }
         None => lines.fact(
             here,
@@ -77,7 +79,13 @@ pub fn report(
     }
 }
 
-fn report_result(lines: &mut TraceLines<'_>, sender: &Sender, result: &ResultRecord, contents: Contents) {
+fn report_result(
+    lines: &mut TraceLines<'_>,
+    sender: &Sender,
+    result: &ResultRecord,
+    event_status: Option<&str>,
+    contents: Contents,
+) {
     let config = &sender.config;
     // The routes may have changed since the call.
     let called = result.destination.as_str();
@@ -91,21 +99,23 @@ fn report_result(lines: &mut TraceLines<'_>, sender: &Sender, result: &ResultRec
 
     let answer = &result.answer;
     let (evidence, how) = match (answer.verdict, answer.learnt_by) {
+        _ if answer.is_declined_by_operator() => {
+            (Evidence::Recorded, "an operator recorded that the provider declined the call")
+        }
+        (Verdict::Confirmed, LearntBy::Person) if answer.receipt.is_some() => {
+            (Evidence::Recorded, "an operator marked the task as done, which wrote only its marker")
+        }
+        (Verdict::Rejected, _) if is_direct && event_status == Some("DISCARDED") => {
+            (Evidence::Recorded, "not applied: the handler rejected the push, and the event was discarded")
+        }
         (Verdict::Rejected, _) if is_direct => (Evidence::Missing, "the handler rejected the push"),
         // A proxy can answer with 2xx too, so only the handler's marker proves that a push was applied.
         (Verdict::Confirmed, LearntBy::Answer) if is_handler => {
             (Evidence::Recorded, "the handler accepted the push")
         }
-        (Verdict::Rejected, LearntBy::Person) => {
-            (Evidence::Recorded, "an operator recorded that the provider declined the call")
-        }
         (Verdict::Rejected, _) => (Evidence::Recorded, "the provider rejected the call"),
         (Verdict::Confirmed, LearntBy::Answer) => (Evidence::Proved, "the provider confirmed the call"),
         (Verdict::Confirmed, LearntBy::Lookup) => (Evidence::Proved, "a lookup confirmed the call"),
-        // An operator gives a reference for every call that was executed.
-        (Verdict::Confirmed, LearntBy::Person) if answer.reference.is_none() => {
-            (Evidence::Recorded, "an operator recorded that the provider declined the call")
-        }
         (Verdict::Confirmed, LearntBy::Person) => (Evidence::Recorded, "an operator confirmed the call"),
     };
 
@@ -113,11 +123,12 @@ fn report_result(lines: &mut TraceLines<'_>, sender: &Sender, result: &ResultRec
         .then(|| shortened(contents.of(&String::from_utf8_lossy(&answer.body)), BODY_SHOWN));
     let status = answer.status.map(|status| status.to_string());
     let key = if is_direct { push_id(&sender.outbox.name, &result.key) } else { result.key.clone() };
-    let mut text = format!("{how}: key {key}");
+    // No provider sees the id of a push.
+    let mut text = format!("{how}: {} {key}", if is_handler { "webhook-id" } else { "key" });
     for (name, value) in [
         ("status", &status),
         (if is_handler { "business key" } else { "reference" }, &answer.reference),
-        ("request", &answer.request_id),
+        (if answer.learnt_by == LearntBy::Person { "reference" } else { "request" }, &answer.request_id),
         ("follow-up", &answer.follow_up),
         ("body", &body),
     ] {
@@ -132,5 +143,6 @@ fn report_result(lines: &mut TraceLines<'_>, sender: &Sender, result: &ResultRec
     if result.second_reference.is_some() {
         let evidence = if result.doubled { Evidence::Missing } else { Evidence::Recorded };
         lines.fact(here, evidence, None, format!("the call {}", Open::doubled(result).text));
+        lines.link(LinkTarget::Calls);
     }
 }

@@ -27,8 +27,10 @@ pub enum ReceptionState {
     Stored,
     /// The event is a duplicate or stale, or the handler ignores its type.
     Skipped,
-    /// An operator has discarded the dead letter, or has resolved the conflict.
-    Resolved,
+    /// An operator has discarded the dead letter.
+    Discarded,
+    /// An operator has resolved the conflict by keeping the other message.
+    Kept,
     /// A consumer that consign runs has no record of the event yet.
     Awaited,
     /// The message is parked, for this reason.
@@ -58,10 +60,10 @@ impl ReceptionState {
             (ConsumerState::Duplicate(_) | ConsumerState::Stale, _) => Self::Skipped,
             (ConsumerState::PartlyApplied, _) => Self::PartlyApplied,
             (ConsumerState::Conflict(Some(record)), _) if record.resolution.as_deref() == Some("kept") => {
-                Self::Resolved
+                Self::Kept
             }
             (ConsumerState::Conflict(record), _) => Self::Conflict(record.map(|record| record.id)),
-            (ConsumerState::Dead(record), _) if record.resolution.is_some() => Self::Resolved,
+            (ConsumerState::Dead(record), _) if record.resolution.is_some() => Self::Discarded,
             (ConsumerState::Dead(record), _) => {
                 Self::Dead { id: record.id, reason: record.reason.clone().unwrap_or_default() }
             }

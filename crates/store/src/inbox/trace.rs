@@ -207,6 +207,24 @@ impl<D: Backend> Inbox<D> {
         reading.await
     }
 
+    /// Returns the contents that were applied under each key before a reprocessed conflict replaced their marker.
+    pub async fn replaced_contents(
+        &self,
+        consumer: &str,
+        keys: Vec<String>,
+    ) -> Result<HashMap<String, Vec<String>>, StoreError> {
+        let consumer = consumer.to_owned();
+        let reading = self.store().read(move |session| {
+            async move { find_records(session, CONFLICTS, &consumer, &keys, read_conflict).await }.boxed()
+        });
+        let contents = |(key, mut conflicts): (String, Vec<Conflict>)| {
+            conflicts.retain(|conflict| conflict.is_resolved_as(REPROCESSED));
+            conflicts.sort_by_key(|conflict| conflict.record.id);
+            (key, conflicts.into_iter().map(|conflict| conflict.existing).collect())
+        };
+        Ok(reading.await?.into_iter().map(contents).collect())
+    }
+
     /// Returns whether the marker table has the standard column `column`.
     pub async fn keeps(&self, column: &str) -> Result<bool, StoreError> {
         Ok(self.prepared().await?.shape().has(column))

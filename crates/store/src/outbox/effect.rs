@@ -8,7 +8,7 @@
 //!
 //! This file has the records. `in_doubt` and `before_call` write them before a call, `results` and `follow_up`
 //! after it, and `operators` lists and resolves them. All use the two tables through `tables`. `push_cutoff` stops
-//! the direct pushes that are older than a marker purge.
+//! the direct pushes that are older than a marker purge. `task` reads the rows of a client package's task.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -29,6 +29,7 @@ pub mod push_cutoff;
 pub(crate) mod record_lookup;
 pub(crate) mod results;
 pub(crate) mod tables;
+pub mod task;
 
 pub use in_doubt::InDoubtTable;
 pub(crate) use operators::CallUpdate;
@@ -152,13 +153,17 @@ fn duration(row: &Row, column: &str) -> Result<Option<Duration>, sqlx::Error> {
 fn decode_answer(row: &Row) -> Result<Answer, sqlx::Error> {
     let outcome: String = row.get("outcome")?;
     let learnt_by: String = row.get("learnt_by")?;
+    let status = row.get::<Option<i64>>("status")?.and_then(|status| status.try_into().ok());
+    let receipt = HandlerReceipt::ALL.into_iter().find(|receipt| receipt.word() == learnt_by);
+    // A receipt takes the place of the source. Only that of a task which an operator has marked as done has no status.
+    let of_receipt = if receipt.is_some() && status.is_none() { LearntBy::Person } else { LearntBy::Answer };
     let mut others = [LearntBy::Lookup, LearntBy::Person].into_iter();
     Ok(Answer {
         verdict: if outcome == Verdict::Rejected.word() { Verdict::Rejected } else { Verdict::Confirmed },
-        learnt_by: others.find(|source| source.word() == learnt_by).unwrap_or(LearntBy::Answer),
-        status: row.get::<Option<i64>>("status")?.and_then(|status| status.try_into().ok()),
+        learnt_by: others.find(|source| source.word() == learnt_by).unwrap_or(of_receipt),
+        status,
         reference: row.get("reference")?,
-        receipt: HandlerReceipt::ALL.into_iter().find(|receipt| receipt.word() == learnt_by),
+        receipt,
         request_id: row.get("request_id")?,
         body: row.get::<Option<Vec<u8>>>("body")?.unwrap_or_default().into(),
         body_cut: row.get("body_cut")?,

@@ -1,4 +1,4 @@
-//! `consign dead resolve`: records that the provider executed or declined an in-doubt HTTP call.
+//! `consign dead resolve`: records that the provider executed or declined an in-doubt HTTP call, or marks a task as done.
 
 use consign_config::{Config, parts};
 use consign_core::effect::Verdict;
@@ -14,7 +14,8 @@ pub struct Arguments {
     /// The dead event's id, as shown by `consign dead list`.
     #[arg(value_name = "ID")]
     id: String,
-    /// The provider's reference for the completed call, such as a refund id.
+    /// The provider's reference for the completed call, such as a refund id. A task gets its marker, and never runs
+    /// again.
     #[arg(long, value_name = "REFERENCE", value_parser = effects::reference, group = "decision")]
     done: Option<String>,
     /// The provider declined the call, so it is not sent again.
@@ -35,26 +36,27 @@ pub async fn run(
     config: &Config,
     Arguments { id, done, declined, event, actor, json }: Arguments,
 ) -> anyhow::Result<Exit> {
-    let (outbox, event_id) = letter::event(config, &id)?;
-    let outbox = parts::open_store(config).await?.outbox(outbox)?;
+    let (declared, event_id) = letter::event(config, &id)?;
+    let outbox = parts::open_store(config).await?.outbox(declared)?;
     let mut decisions = Decisions::new(Form::of(json));
     let decision = if declined {
         CallDecision::Declined
     } else {
         CallDecision::Done { reference: done.as_deref().unwrap_or_default() }
     };
-    match effects::resolve(config, &outbox, &event_id, (decision, event), &actor.audit()).await {
+    match effects::resolve(config, (declared, &outbox), &event_id, (decision, event), &actor.audit()).await {
         Ok(answer) => {
             let status = match answer.verdict {
                 Verdict::Confirmed => "SENT",
                 Verdict::Rejected => "DISCARDED",
             };
+            let marker = answer.marker_key().map(|key| format!(", and the task of {key} never runs again"));
             let follow_up =
                 answer.follow_up.map(|event| format!(", and its follow-up event {event} will be published"));
             decisions.done(
                 id,
                 "resolved",
-                &format!("the event is {status}{}", follow_up.unwrap_or_default()),
+                &format!("the event is {status}{}", follow_up.or(marker).unwrap_or_default()),
             )?;
         }
         Err(error) => decisions.failed(id, &error),

@@ -3,10 +3,9 @@
 use serde_json::json;
 
 use super::driver::Browser;
-use super::{TOKEN, sign_in};
+use super::open_dashboard;
 use crate::harness::child::drain;
 use crate::harness::{Child, Deployment, WAIT_LIMIT};
-use crate::metrics::LISTEN;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Chromium (--full)"]
@@ -18,13 +17,8 @@ async fn a_page_follows_its_action_to_the_outcome() {
     deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 5).await;
     drain(run).await;
 
-    deployment.copy_config("mei.token", |_| TOKEN.into());
-    let tokens = "token = [{ name = 'mei', file = 'mei.token', role = 'operator' }]";
-    let config = deployment.copy_config("dashboard.toml", |text| format!("{text}\n{LISTEN}{tokens}"));
-    let dashboard = Child::start("dashboard", &config, &[]);
-    let home = format!("http://{}", dashboard.dashboard_address().await);
     let browser = Browser::start().await;
-    sign_in(&browser, &format!("{home}/dead")).await;
+    let (_dashboard, home) = open_dashboard(&browser, &deployment).await;
 
     let _run = replay_a_lost_event(&browser, &deployment, &home).await;
     requeue_into_a_conflict(&browser, &home).await;
@@ -70,6 +64,9 @@ async fn reprocess_a_failing_message(browser: &Browser, deployment: &Deployment)
     browser.click("[value=reprocess]").await;
 
     browser.shows("changed 0 rows").await;
+    browser.open(browser.until("location.origin + location.pathname").await.as_str().unwrap()).await;
+    assert_eq!(browser.until("[document.querySelector('[value=keep]')]").await, json!([null]));
+    browser.call("/back", json!({})).await;
     deployment.run("INSERT INTO points_account VALUES (55, 0)").await;
     browser.until("document.querySelector('.notice .good')?.innerText.includes('reprocessed')").await;
     assert_eq!(deployment.points(55).await, 10);

@@ -108,9 +108,11 @@ async fn every_route_checks_the_token_and_the_origin() {
             "{seen:?}"
         );
     }
-    for (path, form) in
-        ACTIONS.into_iter().chain([("/task/1", ""), ("/effects?id=e-1", "action=done&reference=r")])
-    {
+    for (path, form) in ACTIONS.into_iter().chain([
+        ("/task/1", ""),
+        ("/worker-task?id=e-1", "note=n"),
+        ("/effects?id=e-1", "action=done&reference=r"),
+    ]) {
         for (client, status) in [
             (pretender.on_a_page(), 401),
             (viewer.on_a_page(), 403),

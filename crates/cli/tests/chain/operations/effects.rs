@@ -15,7 +15,8 @@ use crate::web::Client;
 
 on_both! {
     a_provider_with_idempotency_keys_charges_once_under_every_fault
-    an_in_doubt_call_can_be_recorded_as_declined;
+    an_in_doubt_call_can_be_recorded_as_declined
+    a_discarded_call_stays_in_doubt;
     full:
     an_in_doubt_call_is_looked_up_or_left_to_an_operator
     only_in_doubt_calls_are_sent_again_in_bulk_and_only_with_their_count
@@ -23,7 +24,7 @@ on_both! {
     no_kill_around_a_request_charges_twice
     a_reused_id_is_dead_lettered_and_sent_on_request
 }
-super::on_postgres! { a_call_executed_twice_is_detected_and_reported }
+super::on_postgres! { a_call_executed_twice_is_detected_and_reported a_discarded_call_stays_in_doubt }
 
 const UNFINISHED: &str = "SELECT COUNT(*) FROM outbox_event WHERE status IN ('NEW', 'SENDING')";
 const FOLLOW_UPS: &str = "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'Done'";
@@ -31,7 +32,7 @@ const FOLLOW_UPS: &str = "SELECT COUNT(*) FROM outbox_event WHERE event_type = '
 const SHORT_DEADLINE: &str = "deadline_seconds = 5";
 
 /// Starts a provider. Its route `keyed` has idempotency keys, `asked` has lookups, and `blind` has neither.
-async fn provider(deployment: &Deployment) -> Stub {
+pub async fn provider(deployment: &Deployment) -> Stub {
     let stub = Stub::start(0, &deployment.config.with_file_name("ledger.db")).await.unwrap();
     let at = stub.address;
     let lookup = format!(
@@ -59,7 +60,7 @@ fn section(stub: &Stub, name: &str, path: &str, second_copy: &str) -> String {
     )
 }
 
-async fn request(deployment: &Deployment, kind: &str, order: i64, quirks: &[&str]) {
+pub async fn request(deployment: &Deployment, kind: &str, order: i64, quirks: &[&str]) {
     deployment
         .insert_event(&format!("e-{order}"), kind, &json!({ "order": order, "quirks": quirks }).to_string())
         .await;
@@ -302,6 +303,38 @@ async fn an_in_doubt_call_can_be_recorded_as_declined(deployment: Deployment) {
     for id in ["e-1", "e-3"] {
         assert_contains(&run_trace(&[id], config).stdout, &["recorded that the provider declined the call"]);
     }
+    assert_eq!(
+        deployment.number("SELECT COUNT(*) FROM consign_audit WHERE action = 'event_decline'").await,
+        3
+    );
+}
+
+async fn a_discarded_call_stays_in_doubt(deployment: Deployment) {
+    let config = &deployment.config;
+    let stub = provider(&deployment).await;
+    for (order, quirk) in (1..).zip(["hang-up", "drop"]) {
+        request(&deployment, "blind", order, &[quirk]).await;
+    }
+    let relay = Child::start("relay", config, DEBUG_LOG);
+    assert_eq!(dead(&deployment).await, ["e-1", "e-2"]);
+    drain(relay).await;
+    let request = consign_stub::Message { head: stub.requests(1).1, body: String::new() };
+
+    run_command(&["dead", "discard", "e-1", "e-2", "--note", "T-1"], config)
+        .assert_stdout(0, &["may have been executed"]);
+
+    run_trace(&["e-1"], config)
+        .assert_stdout(3, &["may have been executed", request.header("idempotency-key")]);
+    assert_eq!(run_json(&["calls", "list"], config, 0)["total"], 0, "a discard must end the warning");
+    for code in [0, 1] {
+        run_json(&["dead", "resolve", "e-1", "--done", "re_1"], config, code);
+        run_json(&["dead", "resolve", "e-2", "--declined"], config, code);
+    }
+    run_json(&["dead", "resolve", "e-2", "--done", "re_2"], config, 1);
+    let events = "SELECT CONCAT(event_type, ' ', status) FROM outbox_event";
+    let mut events = deployment.lines(events).await;
+    events.sort();
+    assert_eq!(events, ["Declined NEW", "Done NEW", "blind DISCARDED", "blind SENT"]);
 }
 
 async fn a_call_executed_twice_is_detected_and_reported(deployment: Deployment) {

@@ -185,7 +185,25 @@ async fn dead_calls_are_grouped_by_their_http_status() {
 
     let page = Client::of(&program).await.get("/dead").await.body;
 
-    assert_eq!(quoted(&page, "name=\"group\" value=").len(), 4, "{page}");
+    assert_eq!(page.matches("card letters").count(), 4, "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_finds_its_duplicates_and_a_conflict_names_every_applied_content() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let run = |arguments: &[&str]| run_command(arguments, &deployment.config).unwrapped();
+    for (id, amount) in [("ten", 10), ("again", 10), ("hundreds", 200), ("thousands", 3000)] {
+        deployment.insert_payment(id, 80, 7, amount).await;
+    }
+    let _program = Child::start("run", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 2).await;
+    deployment.until_sent(WAIT_LIMIT, 4).await;
+
+    run(&["trace", "order:80:paid"]).assert_stdout(3, &["4 traces", "a duplicate of"]);
+    run(&["conflicts", "resolve", "1", "--reprocess"]).assert_success();
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(resolved_at) FROM consign_conflict", 1).await;
+
+    run(&["conflicts", "show", "2"]).assert_stdout(0, &["also applied user_id=7, amount=10 "]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -100,6 +100,17 @@ async fn no_link_is_printed_to_a_log_or_for_the_dashboard_of_another_service() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_sign_in_page_names_the_command_of_a_worker() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+
+    let program =
+        Child::monitored("dashboard", &deployment.config, &[("CONSIGN_COMMAND", "python worker.py")]);
+
+    let page = Client::at(&program.dashboard_address().await).get("/").await.body;
+    assert_contains(&page, &["<code>python worker.py dashboard</code>"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_command_uses_a_temporary_token_if_it_cannot_write_beside_the_config() {
     let deployment = Deployment::on_sqlite_and_embedded().await;
     deployment.write_file(".consign", "a file in place of the folder");

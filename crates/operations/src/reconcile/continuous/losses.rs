@@ -87,8 +87,16 @@ impl Reported {
         run: &Reconciler<'_>,
         recipient: &Recipient,
     ) -> anyhow::Result<Vec<Discrepancy>> {
+        self.discrepancies_in(run, recipient, &self.stored.verification.losses()).await
+    }
+
+    async fn discrepancies_in(
+        &self,
+        run: &Reconciler<'_>,
+        recipient: &Recipient,
+        losses: &[Loss],
+    ) -> anyhow::Result<Vec<Discrepancy>> {
         let verification = &self.stored.verification;
-        let losses = verification.losses();
         let mut found = Vec::new();
         if losses.is_empty() {
             return Ok(found);
@@ -132,7 +140,8 @@ fn with_verdict(mut found: Discrepancy, loss: &Loss, recipient: &Recipient) -> D
     found
 }
 
-/// Like [`Reconciler::run`], but reads only the reported events of the consumers, and records no run.
+/// Like [`Reconciler::run`], but reads only the reported events of the consumers, and records no run. Late events
+/// that have left their queue count as overdue.
 pub async fn check_reported(run: &Reconciler<'_>, home: &Database) -> Vec<Checked> {
     let mut all = Vec::new();
     for name in run.options.checks.iter().filter(|name| run.recipients.iter().any(|it| it.check == **name)) {
@@ -151,12 +160,16 @@ async fn list_reported(run: &Reconciler<'_>, home: &Database, check: &str) -> an
         }
         let (entry, stored) = Stored::read(home, &recipient.name).await?;
         let report = stored.report(&recipient.name, entry.now);
+        let mut losses = stored.verification.losses();
+        if report.gone_events() > 0 {
+            losses.extend(stored.verification.waiting());
+        }
         let reported = Reported::new(stored, entry.now);
         let mut own = Outcome::default();
-        own.add_reported(reported.discrepancies(run, recipient).await?);
+        own.add_reported(reported.discrepancies_in(run, recipient, &losses).await?);
         outcome.add_findings(own);
         // The left side of a consumer's check is its events.
-        outcome.counts.left += report.missing + report.overdue;
+        outcome.counts.left += report.missing + report.overdue + report.gone_events();
         if let Some(reason) = report.reason {
             outcome.unverified.add_reason(reason);
         }

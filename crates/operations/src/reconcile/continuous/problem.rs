@@ -92,7 +92,7 @@ impl VerificationReport {
                 self.waiting,
                 printed_time(since)
             );
-            add(Kind::Late, text, self.is_queue_empty.then_some(full_check.as_str()));
+            add(Kind::Late, text, self.is_queue_empty.then_some(self.repair_command().as_str()));
         }
         if self.is_external && self.failed > 0 {
             let text = format!("{} in conflict: the same key was applied with other values", self.failed);
@@ -152,6 +152,11 @@ impl VerificationReport {
     /// Returns the number of waiting events if the oldest is late, and otherwise 0.
     pub fn late_events(&self) -> u64 {
         self.late_since().map_or(0, |_| self.waiting)
+    }
+
+    /// Like [`Self::late_events`], if they have left the queue.
+    pub fn gone_events(&self) -> u64 {
+        if self.is_queue_empty { self.late_events() } else { 0 }
     }
 
     /// Returns whether an external consumer has nothing to read. `lags` has the lag of each partition, and whether the

@@ -210,7 +210,7 @@ impl VerificationReport {
     /// Returns a few words for the consumer's row in a table.
     pub fn cell(&self) -> String {
         let state = match self.cause {
-            Some(UnverifiedCause::NoneSelected(sent)) => return format!("0 of {sent} selected"),
+            Some(UnverifiedCause::NoneSelected(sent)) => return format!("{sent} sent, none for it"),
             Some(UnverifiedCause::Idle) => Some("no recent event"),
             Some(UnverifiedCause::TurnedOff) => Some("turned off"),
             Some(

@@ -13,6 +13,7 @@ use futures_util::FutureExt;
 
 use super::follow_up::Detail;
 use super::tables::{CallTable, CallTables, StoredCalls, reject_outdated};
+use super::task::TaskMarker;
 use super::{EffectRecords, InDoubtRecord, ResultRecord, results};
 use crate::driver::catalog;
 use crate::driver::database::{Backend, Purpose};
@@ -29,7 +30,8 @@ use crate::outbox::Outbox;
 use crate::outbox::maintenance::retention::PurgePage;
 use crate::outbox::prepared::Prepared;
 use crate::sql::{
-    EFFECT_COUNT, EFFECT_SEARCH, EVENTS_STANDING, IN_DOUBT_LIST, RESULT_LIST, RESULT_PAGE, RESULT_RESOLVE,
+    EFFECT_COUNT, EFFECT_SEARCH, EVENTS_STANDING, IN_DOUBT_DISCARDED, IN_DOUBT_LIST, RESULT_LIST,
+    RESULT_PAGE, RESULT_RESOLVE,
 };
 use crate::table::mapping::{Identifier, OutboxMapping};
 use crate::table::numbers::{count, micros};
@@ -240,7 +242,7 @@ fn texts(ids: &[EventId]) -> Vec<&str> {
 
 /// How an operator's action on events changes the records of their HTTP calls.
 pub(crate) enum CallUpdate {
-    /// The outcome no longer matters, so the in-doubt records are deleted.
+    /// The in-doubt records stay, with their keys, but no longer count as open.
     Discarded,
     /// The calls go on with their idempotency keys.
     Requeued,
@@ -248,6 +250,10 @@ pub(crate) enum CallUpdate {
     Renewed,
     /// The operator obtained the provider's response, which is stored as the result.
     Resolved(Box<Ending>),
+    /// Like `Resolved`. The event was DISCARDED, so only its in-doubt record shows that it is not resolved yet.
+    ResolvedAfterDiscard(Box<Ending>),
+    /// Like `Resolved`, for a push whose task also gets its marker.
+    TaskDone(Box<Ending>, TaskMarker),
 }
 
 impl CallUpdate {
@@ -261,19 +267,28 @@ impl CallUpdate {
         let ids = texts(changed);
         let tables = CallTables::of(session, prepared).await?;
 
+        if let Self::TaskDone(_, marker) = self {
+            marker.write(session).await?;
+        }
+        if let Self::ResolvedAfterDiscard(ending) = self
+            && tables.read(session, &ids, true).await?.records.doubt(ending.event.id.as_str()).is_none()
+        {
+            return Err(StoreError::Data("the call is no longer in doubt".into()).into());
+        }
+
         match self {
-            Self::Resolved(ending) if !ids.is_empty() => {
+            Self::Resolved(ending) | Self::ResolvedAfterDiscard(ending) | Self::TaskDone(ending, _) => {
                 results::record(session, tables, &[ending], Detail::Full)
                     .await
                     .map_err(with_migration_advice)?;
             }
             Self::Discarded if result_table_exists(session).await? => {
-                tables.delete(session, CallTable::InDoubt, &ids).await?;
+                tables.query(session, IN_DOUBT_DISCARDED).list("ids", &ids).execute(session).await?;
             }
             Self::Requeued if result_table_exists(session).await? => {
                 tables.record_requeue(session, &ids).await?;
             }
-            Self::Resolved(_) | Self::Discarded | Self::Requeued => {}
+            Self::Discarded | Self::Requeued => {}
             Self::Renewed => {
                 // Renewing inserts in-doubt records. Lock the records with these ids, and if some belong to other
                 // outboxes, drop the unique index on the id alone, which would reject the new ones.

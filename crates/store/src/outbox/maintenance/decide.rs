@@ -8,7 +8,8 @@
 //! | discard | NEW or DEAD | DISCARDED |
 //! | requeue | DEAD | NEW |
 //! | renew an HTTP call | DEAD | NEW, with a new idempotency key |
-//! | resolve an HTTP call | DEAD | SENT, or DISCARDED if the provider has rejected it |
+//! | resolve an HTTP call | DEAD or DISCARDED | SENT, or DISCARDED if the provider has rejected it |
+//! | mark a task as done | DEAD | SENT, with the marker of its key |
 //! | replay | SENT | NEW |
 
 use consign_core::effect::{Ending, Verdict};
@@ -25,6 +26,7 @@ use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::outbox::Outbox;
 use crate::outbox::effect::CallUpdate;
+use crate::outbox::effect::task::TaskMarker;
 use crate::sql::{
     DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENT_RETRY, EVENT_SKIP, EVENTS_LOCK,
     File,
@@ -54,7 +56,7 @@ const DISCARD: OperatorAction = OperatorAction {
 const RENEW: OperatorAction = OperatorAction { action: "event_new_effect", ..REQUEUE };
 const RESOLVE: OperatorAction =
     OperatorAction { eligible: None, file: EVENT_RESOLVE, action: "event_resolve", error: None };
-const REJECT: OperatorAction = OperatorAction { file: EVENT_DISCARD, ..RESOLVE };
+const MARK_DONE: OperatorAction = OperatorAction { action: "event_mark_done", ..RESOLVE };
 const REPLAY: OperatorAction =
     OperatorAction { eligible: Some(Flag::SENT), file: EVENT_REPLAY, action: "event_replay", error: None };
 const RETRY: OperatorAction =
@@ -117,16 +119,40 @@ impl<D: Backend> Outbox<D> {
         self.apply_action(ids, RENEW, Some(CallUpdate::Renewed), audit).await
     }
 
-    /// Finishes a DEAD event with a response that an operator obtained from the provider, and appends its follow-up
-    /// event. The event becomes SENT, or DISCARDED if the call was rejected. Returns false if it is not DEAD.
-    pub async fn resolve_effect(&self, ending: Ending, audit: &Audit) -> Result<bool, StoreError> {
+    /// Finishes an event with a response that an operator obtained from the provider, and appends its follow-up
+    /// event. The event becomes SENT, or DISCARDED if the call was rejected. Returns false unless it is DEAD, or with
+    /// `was_discarded` DISCARDED.
+    pub async fn resolve_effect(
+        &self,
+        ending: Ending,
+        was_discarded: bool,
+        audit: &Audit,
+    ) -> Result<bool, StoreError> {
         let ids = [ending.event.id.clone()];
-        let action = match ending.answer.verdict {
-            Verdict::Confirmed => RESOLVE,
-            Verdict::Rejected => REJECT,
+        let action = OperatorAction {
+            eligible: was_discarded.then_some(Flag::WAS_DISCARDED),
+            file: match ending.answer.verdict {
+                Verdict::Confirmed => EVENT_RESOLVE,
+                Verdict::Rejected => EVENT_DISCARD,
+            },
+            action: if ending.answer.is_declined_by_operator() { "event_decline" } else { RESOLVE.action },
+            error: None,
         };
-        let call_update = CallUpdate::Resolved(Box::new(ending));
-        Ok(!self.apply_action(&ids, action, Some(call_update), audit).await?.is_empty())
+        let update = if was_discarded { CallUpdate::ResolvedAfterDiscard } else { CallUpdate::Resolved };
+        Ok(!self.apply_action(&ids, action, Some(update(Box::new(ending))), audit).await?.is_empty())
+    }
+
+    /// Makes a DEAD push SENT, and writes the marker of its task. Returns false if it is not DEAD. Fails with
+    /// [`StoreError::Data`], and changes nothing, if the task is running or has finished.
+    pub async fn mark_task_done(
+        &self,
+        ending: Ending,
+        marker: TaskMarker,
+        audit: &Audit,
+    ) -> Result<bool, StoreError> {
+        let ids = [ending.event.id.clone()];
+        let update = CallUpdate::TaskDone(Box::new(ending), marker);
+        Ok(!self.apply_action(&ids, MARK_DONE, Some(update), audit).await?.is_empty())
     }
 
     /// Locks those of `ids` that are eligible, updates and audits them, and returns them. `call_update` is
@@ -144,7 +170,8 @@ impl<D: Backend> Outbox<D> {
         let shape = &prepared.shape;
         let eligible = operator_action.eligible.map(|flag| (flag, true));
         let lock_eligible = Sql::with_flags(dialect, EVENTS_LOCK, names, shape, eligible);
-        let flags = prepared.table_flags().chain([prepared.log.moved_flag()]);
+        let was_discarded = eligible.filter(|(flag, _)| *flag == Flag::WAS_DISCARDED);
+        let flags = prepared.table_flags().chain([prepared.log.moved_flag()]).chain(was_discarded);
         let update = Sql::with_flags(dialect, operator_action.file, names, shape, flags);
 
         let action = operator_action.action;

@@ -15,3 +15,8 @@
     @printed("answered_at") AS dated,
     @utc_epoch_micros("first_left_at") AS started_micros,
     @micros_between("first_left_at", @utc_now) AS since_micros
+
+-- See in_doubt_discarded.sql.
+
+-- @define is_not_discarded
+COALESCE("token", '') <> 'discarded'

@@ -1,7 +1,8 @@
 -- Purpose: discards events, so that they are never published.
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
--- Guards: only NEW and DEAD events change. The caller checks the number of affected rows.
+-- Guards: only NEW and DEAD events change, except to resolve a discarded call.
+--   The caller checks the number of affected rows.
 UPDATE "outbox_event"
 SET "status" = 'DISCARDED',
     "lease_token" = NULL,
@@ -11,4 +12,6 @@ SET "status" = 'DISCARDED',
     @keep(available_at)
     @keep(sent_at)
 WHERE "event_id" IN (:ids)
-    AND "status" IN ('NEW', 'DEAD');
+    AND "status" IN ('NEW', 'DEAD') -- ? !was_discarded
+-- ? was_discarded: AND "status" = 'DISCARDED'
+;

@@ -1,7 +1,7 @@
--- Purpose: marks a DEAD event as SENT, after an operator confirmed that its HTTP call succeeded.
+-- Purpose: marks a DEAD or DISCARDED event as SENT, after an operator confirmed that its HTTP call succeeded.
 -- Locks: the row, then its `idx_pending` entry.
 -- Index: primary key.
--- Guards: `status` = 'DEAD'.
+-- Guards: `status`.
 UPDATE "outbox_event"
 SET "status" = 'SENT'
 -- ? sent_at: , "sent_at" = @now
@@ -11,4 +11,6 @@ SET "status" = 'SENT'
     @keep(available_at)
     @keep(locked_until)
 WHERE "event_id" IN (:ids)
-    AND "status" = 'DEAD';
+    AND "status" = 'DEAD' -- ? !was_discarded
+-- ? was_discarded: AND "status" = 'DISCARDED'
+;

@@ -5,10 +5,11 @@
 SELECT "event_id" AS event_id
 FROM "outbox_event" AS chosen
 WHERE "event_id" IN (:ids)
-    AND "status" = 'DEAD' -- ? !waiting_or_dead !sent !waiting !without_lease
+    AND "status" = 'DEAD' -- ? !waiting_or_dead !sent !waiting !without_lease !was_discarded
 -- ? waiting: AND "status" = 'NEW'
 -- ? waiting_or_dead: AND "status" IN ('NEW', 'DEAD')
 -- ? without_lease: AND ("status" = 'NEW' OR "status" = 'SENDING' AND "locked_until" <= @now)
+-- ? was_discarded: AND "status" = 'DISCARDED'
 -- ? sent: AND "status" = 'SENT'
 ORDER BY chosen."event_id"
 @for_update;

@@ -122,7 +122,7 @@ async fn a_consumer_with_a_mistyped_event_type_is_not_called_idle(deployment: De
     pay(&deployment, [1]).await;
 
     assert_eq!(until(&deployment, |line| reason(line).contains("`events`")).await["result"], "not_verified");
-    run_command(&["status"], &deployment.config).assert_stdout(0, &["0 of 1 selected"]);
+    run_command(&["status"], &deployment.config).assert_stdout(0, &["1 sent, none for it"]);
     drain(relay).await;
 }
 

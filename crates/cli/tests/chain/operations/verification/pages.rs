@@ -2,6 +2,7 @@
 
 use consign_conformance::proxy::Cut;
 
+use super::super::reconcile::reconcile;
 use super::{EVERY_SECOND, after_rounds, pay, purge_queue, until, until_idle, use_external_consumer};
 use crate::harness::command::{lists_problem, set_up, until_listed};
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
@@ -101,11 +102,32 @@ async fn the_dashboard_calls_purged_messages_neither_consistent_nor_behind() {
     deployment.until(WAIT_LIMIT, &is_empty, 1).await;
     drop(relay);
     let later = "'state ' || json_set(substr(facts, 7), '$.checked_at.secs', unixepoch() + 3600)";
-    deployment.run(&format!("UPDATE consign_process SET facts = {later} WHERE {STATE}")).await;
+    let postdate = format!("UPDATE consign_process SET facts = {later} WHERE {STATE}");
+    deployment.run(&postdate).await;
 
     let problem = until_listed(&deployment.config, "events-gone").await;
-    assert_contains(&problem.to_string(), &["the queue is empty", "--grace 0s"]);
+    assert_contains(&problem.to_string(), &["the queue is empty", "--repair"]);
     assert!(!lists_problem(&deployment.config, "queue-backlog"));
+
+    let dashboard = Child::monitored("dashboard", &deployment.config, &[]);
+    let check = format!("/reconcile?check={}", problem["subject"]["name"].as_str().unwrap());
+    let client = Client::of(&dashboard).await;
+    // Each round of this dashboard resets the time, so retry.
+    let mut page = String::new();
+    for _ in 0..20 {
+        deployment.run(&postdate).await;
+        page = client.get(&check).await.body;
+        if page.contains("--reported --repair") {
+            break;
+        }
+    }
+    assert_eq!(page.matches("href=\"/event?id=").count(), 2, "{page}");
+    assert!(!page.contains("No discrepancies") && page.contains("--reported --repair"), "{page}");
+
+    drop(dashboard);
+    deployment.run(&postdate).await;
+    reconcile(&deployment, "--reported --repair --yes", 3);
+    assert_eq!(deployment.count_status("NEW").await, 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
