@@ -344,7 +344,7 @@ async fn requeue_without_javascript(browser: &Browser, deployment: &Deployment, 
     );
     deployment.run("INSERT INTO points_account VALUES (55, 0)").await;
 
-    browser.click("[name=all]").await;
+    browser.click(".letters [name=all]").await;
     browser.click("[value=try]").await;
     browser.shows("the message would be applied").await;
     browser.photograph("dead").await;

@@ -409,7 +409,8 @@ async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
         ("/events?type=none", 22_000..=22_020),
         ("/event/e-77", 1..=20),
         // After the newest rows, it reads all 18,000 once for the key and once for the aggregate.
-        ("/search?q=nobody", 36_000..=68_300),
+        // The search for a cancelled event adds 1,000.
+        ("/search?q=nobody", 36_000..=69_300),
         ("/conflicts", 0..=60),
         ("/reconcile", 0..=60),
         ("/audit?before=1000", 50..=60),

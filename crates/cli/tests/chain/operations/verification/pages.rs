@@ -126,7 +126,7 @@ async fn the_dashboard_calls_purged_messages_neither_consistent_nor_behind() {
 
     drop(dashboard);
     deployment.run(&postdate).await;
-    reconcile(&deployment, "--reported --repair --yes", 3);
+    reconcile(&deployment, "--reported --repair --allow applied-table --yes", 3);
     assert_eq!(deployment.count_status("NEW").await, 2);
 }
 
