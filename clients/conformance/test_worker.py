@@ -180,11 +180,11 @@ def test_changed_key_holds_back_the_replays_of_its_type(site: Site) -> None:
     job, other = site.emit(order=1), site.emit("Other")
     site.run_until_idle(handlers=before)
 
-    site.run("replay", "--id", job, "--yes", handlers=added)
+    site.run("replay", "--id", job, handlers=added)
     site.run_until_idle(handlers=added)
-    refusal = site.start("replay", "--id", job, "--yes", handlers=changed)
+    refusal = site.start("replay", "--id", job, handlers=changed)
     assert refusal.wait() != 0 and "changed the key" in " ".join(refusal.output.split())
-    site.run("replay", "--id", other, "--yes", handlers=changed)
+    site.run("replay", "--id", other, handlers=changed)
     site.run_until_idle(handlers=changed)
 
     assert sorted(site.effects()) == sorted([job, other])
