@@ -182,10 +182,9 @@ async fn an_event_whose_headers_do_not_fit_into_a_push_becomes_dead() {
     let _program = Child::start("run", &deployment.config, &[]);
 
     let failed = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%limit of a push%'";
-    deployment.until(WAIT_LIMIT, failed, 1).await;
-    // Only another event's success shows that this one is at fault.
-    deployment.insert_event("e-2", "Billed", "{}").await;
     deployment.until(WAIT_LIMIT, &format!("{failed} AND status = 'DEAD'"), 1).await;
+    deployment.insert_event("e-2", "Billed", "{}").await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
     assert_eq!(handler.exchanges().len(), 1);
 }
 
