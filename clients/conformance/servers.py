@@ -124,7 +124,8 @@ class Database:
 
     def waiting(self, statement: str) -> int:
         """Returns the number of sessions in a statement that matches the LIKE pattern."""
-        mysql = """SELECT 1 FROM information_schema.processlist
+        # The list in information_schema fails with error 3854 while any session's statement has an emoji.
+        mysql = """SELECT 1 FROM performance_schema.processlist
             WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE"""
         postgres = """SELECT 1 FROM pg_stat_activity
             WHERE datname = current_database() AND wait_event_type = 'Lock' AND query ILIKE"""

@@ -39,7 +39,7 @@ async fn new_connections_to_mysql_use_the_new_password() {
     deployment.run(&format!("ALTER USER {user} IDENTIFIED BY 'rotated'")).await;
     write_password(&deployment, &user, "rotated");
     let kills =
-        format!("SELECT CONCAT('KILL ', id) FROM information_schema.processlist WHERE user = '{user}'");
+        format!("SELECT CONCAT('KILL ', id) FROM performance_schema.processlist WHERE user = '{user}'");
     for kill in deployment.lines(&kills).await {
         // The session may have ended by itself.
         let _ = deployment.sql().attempt(&kill).await;

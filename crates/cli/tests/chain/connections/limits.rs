@@ -157,7 +157,7 @@ async fn an_idle_process_closes_the_connections_of_a_backlog(database: Database)
     let user = &deployment.name;
     let sessions = match database {
         Database::Postgres => format!("pg_stat_activity WHERE usename = '{user}'"),
-        _ => format!("information_schema.processlist WHERE user = '{user}'"),
+        _ => format!("performance_schema.processlist WHERE user = '{user}'"),
     };
     insert_orders(deployment.sql(), 1..=1000).await;
 

@@ -159,7 +159,7 @@ async fn a_consumer_keeps_its_last_connection_until_a_successor_is_open(database
     advance_clock(AGE_MAX).await;
     let sessions = match database {
         Database::Postgres => "pg_stat_activity WHERE pid",
-        _ => "information_schema.processlist WHERE id",
+        _ => "performance_schema.processlist WHERE id",
     };
     deployment.until(DEADLINE, &format!("SELECT COUNT(*) FROM {sessions} = {first}"), 0).await;
     proxy.refuse();
