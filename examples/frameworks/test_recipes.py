@@ -104,7 +104,7 @@ def test_unchanged_consumer_handles_the_pending_events(consumer: Consumer, deplo
     deployment.database.execute(TABLE, SENT.insert("now()"), *(event.insert("NULL") for event in PENDING))
 
     destination = ["--broker", deployment.broker_url, f"--{consumer.reads}", deployment.name]
-    deployment.consign("init", *destination, "--yes")
+    deployment.consign("init", *destination, "--ordered=no", "--yes")
     config = deployment.folder / "consign.toml"
     config.write_text(apply_recipe(config.read_text(), read_recipes()[consumer.recipe]))
     deployment.consign("preview")

@@ -4,7 +4,8 @@
 //!
 //! 1. `schema` offers a separate PostgreSQL schema.
 //! 2. `table` chooses the outbox. `source` describes an application's own table, `columns` and `statuses` map a table
-//!    that consign may change, and `production` adds the settings of a new one.
+//!    that consign may change, and `production` adds the settings of a new one. `sequence` stops at a table that
+//!    cannot keep an order.
 //! 3. `broker` writes a new destination, or with `poller` the one that is in use. `destination_keys` and `rocketmq` have
 //!    the keys that both need. `push` writes a consumer instead.
 //! 4. `other_services` checks that the outbox is not another service's, and `own_table` proposes a separate one.
@@ -27,6 +28,7 @@ mod push;
 mod replaced;
 mod rocketmq;
 mod schema;
+mod sequence;
 mod source;
 mod statuses;
 mod table;

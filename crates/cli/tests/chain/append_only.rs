@@ -21,7 +21,15 @@ async fn deploy(database: Database, keys: &str) -> Deployment {
     ))
     .await;
     run_command(
-        &["init", "--database", &deployment.store_url(), "--broker", &deployment.broker.url(), "--yes"],
+        &[
+            "init",
+            "--database",
+            &deployment.store_url(),
+            "--broker",
+            &deployment.broker.url(),
+            "--ordered=no",
+            "--yes",
+        ],
         &deployment.config,
     )
     .assert_success();
@@ -165,6 +173,8 @@ async fn producers_that_delete_are_reported() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, MariaDB and PostgreSQL"]
 async fn the_copy_trigger_keeps_the_events_of_producers_that_delete_in_order() {
+    const COMPETING: &str = "mode = \"competing\"";
+    const ORDERED: &str = "mode = \"ordered\"";
     for (database, payload) in
         [(Database::MySql, "not JSON"), (Database::MariaDb, "é"), (Database::Postgres, "[\"é\"]")]
     {
@@ -172,12 +182,12 @@ async fn the_copy_trigger_keeps_the_events_of_producers_that_delete_in_order() {
         let config = &deployment.config;
         let offer = run_command(&["migrate", "--print"], config).stdout;
         assert!(offer.contains("--copy-trigger") && !offer.contains("CREATE TRIGGER"), "{offer}");
-        deployment.replace_in_config("[store]", "relay.mode = \"ordered\"\n[store]");
+        deployment.replace_in_config(COMPETING, ORDERED);
         run_command(&["migrate"], config).assert_rejected(2, &["--copy-trigger"]);
-        deployment.replace_in_config("relay.mode", "#relay.mode");
+        deployment.replace_in_config(ORDERED, COMPETING);
 
         deployment.run(&run_command(&["migrate", "--print", "--copy-trigger"], config).stdout).await;
-        deployment.replace_in_config("#relay.mode", "relay.mode");
+        deployment.replace_in_config(COMPETING, ORDERED);
         deployment.replace_in_config(
             "[outbox.append_only]\nheader_columns.tenant = \"tenant\"\ntable = \"outboxevent\"",
             "",

@@ -27,6 +27,11 @@ fn init(deployment: &Deployment, broker: &str, flags: &str) -> CommandOutput {
     run_command(&arguments, &deployment.config)
 }
 
+/// Runs `init` on [`TABLE`], which has no serial column.
+fn init_unordered(deployment: &Deployment, flags: &str) -> CommandOutput {
+    init(deployment, &deployment.broker.url(), &format!("--ordered no {flags}"))
+}
+
 fn change_source(deployment: &Deployment, settings: &toml::Value) {
     deployment.copy_parsed_config("consign.toml", |config| {
         let source = config["outbox"][0]["source"].as_table_mut().unwrap();
@@ -50,10 +55,11 @@ async fn replace_poller(case: &toml::Value, broker: Broker, consumer: &impl Cons
     let compare = || run_command(&["preview", "--compare", path_text(&old)], config);
 
     if case.get("flags").is_some() {
-        init(&deployment, &url, "").assert_rejected(2, &[&text("asks")]);
+        init(&deployment, &url, &text("order")).assert_rejected(2, &[&text("asks")]);
         assert!(!config.exists());
     }
-    init(&deployment, &url, &text("flags")).assert_stdout(0, &["preview --compare"]);
+    init(&deployment, &url, &format!("{} {}", text("order"), text("flags")))
+        .assert_stdout(0, &["preview --compare"]);
     if let Some(settings) = case.get("settings") {
         let differences = compare();
         for (key, entries) in settings.as_table().unwrap() {
@@ -147,7 +153,7 @@ async fn on_rabbitmq() -> Deployment {
 #[ignore = "needs RabbitMQ (--full)"]
 async fn init_accepts_only_a_destination_that_exists_and_that_the_rows_do_not_contradict() {
     let deployment = on_rabbitmq().await;
-    let init = |flags| init(&deployment, &deployment.broker.url(), flags);
+    let init = |flags| init_unordered(&deployment, flags);
 
     init("--queue {name}-typo").assert_rejected(2, &["-typo\" does not exist"]);
     init("--exchange {name}-typo --routing-key k").assert_rejected(2, &["-typo\" does not exist"]);
@@ -166,7 +172,8 @@ async fn init_accepts_only_a_destination_that_exists_and_that_the_rows_do_not_co
     let list = format!("[\"{}\", \"other\"]", deployment.queue_name("points"));
     deployment.run(&format!("ALTER TABLE outbox ADD goes_to TEXT DEFAULT '{list}'; UPDATE outbox SET payload = NULL WHERE id = 'd'")).await;
     init("--queue {name}-points").assert_rejected(2, &["unused column goes_to"]);
-    init("--queue {name}-points --accept goes_to --column sequence=id")
+    let ordered = "--queue {name}-points --accept goes_to --column sequence=id";
+    self::init(&deployment, &deployment.broker.url(), ordered)
         .assert_stdout(0, &["mode = \"ordered\"", "NULL payload"]);
     deployment
         .run("ALTER TABLE outbox DROP goes_to; UPDATE outbox SET aggregate_id = X'ff' WHERE id = 'd'")
@@ -191,8 +198,7 @@ async fn the_rows_of_another_job_need_no_destination_and_are_not_previewed() {
             "ALTER TABLE outbox ADD exchange TEXT DEFAULT 'INTERNAL'; UPDATE outbox SET exchange = '{name}' WHERE type = 'Paid'"
         ))
         .await;
-    let init =
-        |flags: &str| init(&deployment, &deployment.broker.url(), &format!("--routing-key Paid {flags}"));
+    let init = |flags: &str| init_unordered(&deployment, &format!("--routing-key Paid {flags}"));
 
     init("--exchange {name}").assert_rejected(2, &["INTERNAL"]);
     init("--exchange-column exchange --pending type=Paid").assert_success();
@@ -211,7 +217,7 @@ async fn doctor_reports_a_route_to_a_missing_queue_until_its_key_is_corrected() 
     let deployment = on_rabbitmq().await;
     let config = &deployment.config;
     let queue = deployment.queue_name("points");
-    init(&deployment, &deployment.broker.url(), "--queue {name}-points").assert_success();
+    init_unordered(&deployment, "--queue {name}-points").assert_success();
     run_command(&["migrate"], config).assert_success();
     deployment.copy_parsed_config("consign.toml", |config| {
         config["destination"]["main"].as_table_mut().unwrap().remove("queue");
@@ -228,7 +234,7 @@ async fn doctor_reports_a_route_to_a_missing_queue_until_its_key_is_corrected() 
 async fn a_table_that_gets_consigns_columns_needs_its_destination_too() {
     let deployment = on_rabbitmq().await;
     deployment.run("ALTER TABLE outbox ADD status TEXT DEFAULT 'NEW'; UPDATE outbox SET status = 'SENT' WHERE id = 'a'").await;
-    let init = |flags| init(&deployment, &deployment.broker.url(), flags);
+    let init = |flags| init_unordered(&deployment, flags);
 
     init("--add-columns").assert_rejected(2, &["--queue NAME"]);
     init("--add-columns --queue {name}-points").assert_stdout(0, &["Paid (event b of outbox)", "[2]"]);
@@ -239,12 +245,8 @@ async fn a_table_that_gets_consigns_columns_needs_its_destination_too() {
 async fn only_the_types_of_an_optional_route_are_sent_without_a_subscriber() {
     let deployment = on_rabbitmq().await;
     let config = &deployment.config;
-    init(
-        &deployment,
-        &deployment.broker.url(),
-        "--exchange {name} --routing-key {event_type} --route Viewed=seen",
-    )
-    .assert_success();
+    init_unordered(&deployment, "--exchange {name} --routing-key {event_type} --route Viewed=seen")
+        .assert_success();
     deployment.replace_in_config("key = \"seen\"", "key = \"seen\"\nsubscribers = \"optional\"");
     run_command(&["migrate"], config).assert_success();
 
@@ -267,7 +269,7 @@ async fn compare_reads_the_pollers_records_from_the_topic_and_not_consigns_own()
     let deployment = Deployment::on_sqlite(Broker::Kafka);
     deployment.run(TABLE).await;
     consumers::Kafka::create_topics(&deployment).await;
-    init(&deployment, &deployment.broker.url(), "--topic {name}").assert_success();
+    init_unordered(&deployment, "--topic {name}").assert_success();
     let compare = || run_command(&["preview", "--compare", "--ignore", "partition"], &deployment.config);
 
     deployment.produce_with(&["ce_source=consign/main"], "k1|[1]\n");
@@ -288,9 +290,7 @@ async fn an_existing_rocketmq_topic_is_used_as_it_is() {
     deployment.run(TABLE).await;
     let topic = deployment.topic();
     let name_server = crate::harness::environment("CONSIGN_TEST_ROCKETMQ_NAMESRV");
-    let init = || {
-        init(&deployment, &deployment.broker.url(), &format!("--topic {topic} --name-server {name_server}"))
-    };
+    let init = || init_unordered(&deployment, &format!("--topic {topic} --name-server {name_server}"));
     init().assert_rejected(2, &["does not exist"]);
     let admin = deployment.rocketmq_admin();
     admin.create_topic(&topic, consign_rocketmq::TopicKind::Normal, 3).await.unwrap();

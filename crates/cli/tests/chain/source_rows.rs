@@ -13,7 +13,7 @@ const PLAIN: &str =
 fn init(deployment: &Deployment, flags: &[&str]) -> CommandOutput {
     let store = deployment.store_url();
     let broker = deployment.broker.url();
-    let usual = ["init", "--database", &store, "--broker", &broker, "--yes", "--force"];
+    let usual = ["init", "--database", &store, "--broker", &broker, "--ordered=no", "--yes", "--force"];
     run_command(&[&usual, flags].concat(), &deployment.config)
 }
 
@@ -45,15 +45,7 @@ fn assert_complaints(deployment: &Deployment, problems: &[&str]) {
     let mut codes = complaints(&deployment.config);
     // MySQL's findings include any configured time zone that is not the server's.
     codes.retain(|code| code != "source-index-missing" && code != "session-time-zone");
-    // These tables have no serial number, so a creation time becomes their sequence.
-    let is_ordered_by_time = deployment.read_config().contains("columns.created_at");
-    let expected = if is_ordered_by_time { &["outbox-order-sequence"][..] } else { &[] };
-    assert_eq!(
-        codes,
-        [expected, problems].concat(),
-        "{}",
-        run_command(&["doctor"], &deployment.config).stdout
-    );
+    assert_eq!(codes, problems, "{}", run_command(&["doctor"], &deployment.config).stdout);
 }
 
 async fn check(case: &toml::Value, database: Database) {

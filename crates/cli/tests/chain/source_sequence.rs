@@ -10,18 +10,27 @@ const CODE: &str = "outbox-order-sequence";
 const TIME: &str = "created_at TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP";
 const VERSION: &str = "aggregate_id VARCHAR(9), aggregate_version INT NOT NULL";
 
-/// Creates a source table with the further `columns`, and returns the output of `init` for it.
-async fn init(deployment: &Deployment, columns: &str, flags: &[&str]) -> CommandOutput {
+/// Creates a source table with the further `columns`.
+async fn create_table(deployment: &Deployment, columns: &str) {
     deployment
         .run(&format!(
             "CREATE TABLE outbox (event_id VARCHAR(36) NOT NULL UNIQUE, type VARCHAR(9), payload TEXT,
                 sent_at TIMESTAMP NULL, {columns})"
         ))
         .await;
+}
+
+fn run_init(deployment: &Deployment, flags: &[&str]) -> CommandOutput {
     let store = deployment.store_url();
     let broker = deployment.broker.url();
     let usual = ["init", "--database", &store, "--broker", &broker, "--yes", "--table", "outbox"];
-    let output = run_command(&[&usual, flags].concat(), &deployment.config);
+    run_command(&[&usual, flags].concat(), &deployment.config)
+}
+
+/// Creates a source table with the further `columns`, and returns the output of `init` for it.
+async fn init(deployment: &Deployment, columns: &str, flags: &[&str]) -> CommandOutput {
+    create_table(deployment, columns).await;
+    let output = run_init(deployment, flags);
     output.assert_success();
     output
 }
@@ -34,36 +43,74 @@ fn sequence_findings(deployment: &Deployment) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_serial_number_is_preferred_to_a_version_and_a_version_to_a_time() {
-    for (columns, sequence, severity) in [
-        (format!("{TIME}, {VERSION}, n INTEGER PRIMARY KEY AUTOINCREMENT"), "n", "fine"),
-        (format!("{TIME}, {VERSION}, seq BIGINT NOT NULL"), "seq", "fine"),
-        (format!("{TIME}, {VERSION}"), "aggregate_version", "fine"),
-        // A version orders nothing without its aggregate, or where it is NULL.
-        (format!("{TIME}, aggregate_version INT NOT NULL"), "created_at", "warning"),
-        (format!("{TIME}, aggregate_id TEXT, aggregate_version INT"), "created_at", "warning"),
-        ("created_at_millis BIGINT NOT NULL".into(), "created_at_millis", "warning"),
+async fn a_serial_number_is_preferred_to_a_version() {
+    for (columns, sequence) in [
+        (format!("{TIME}, {VERSION}, n INTEGER PRIMARY KEY AUTOINCREMENT"), "n"),
+        (format!("{TIME}, {VERSION}, seq BIGINT NOT NULL"), "seq"),
+        (format!("{TIME}, {VERSION}"), "aggregate_version"),
     ] {
         let deployment = Deployment::new(Database::Sqlite, Broker::Embedded).await;
 
-        let output = init(&deployment, &columns, &[]).await;
+        init(&deployment, &columns, &[]).await;
 
         assert_contains(&deployment.read_config(), &[&format!("columns.sequence = \"{sequence}\"")]);
-        assert_eq!(output.stdout.contains("is a time"), severity == "warning", "{}", output.stdout);
         set_up(&deployment.config);
-        assert_eq!(sequence_findings(&deployment), json!([[severity, format!("outbox.{sequence}")]]));
+        assert_eq!(sequence_findings(&deployment), json!([["fine", format!("outbox.{sequence}")]]));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_table_without_a_sequence_has_no_order_and_no_warning() {
-    let deployment = Deployment::new(Database::Sqlite, Broker::Embedded).await;
+async fn a_table_without_an_exact_sequence_is_refused() {
+    for columns in [
+        TIME.into(),
+        // A version orders nothing without its aggregate, or where it is NULL.
+        format!("{TIME}, aggregate_version INT NOT NULL"),
+        format!("{TIME}, aggregate_id TEXT, aggregate_version INT"),
+    ] {
+        let deployment = Deployment::on_sqlite(Broker::Embedded);
+        create_table(&deployment, &columns).await;
 
-    let output = init(&deployment, TIME, &["--column", "sequence="]).await;
+        run_init(&deployment, &[]).assert_rejected(2, &["INTEGER PRIMARY KEY AUTOINCREMENT", "--ordered no"]);
 
-    output.assert_stdout(0, &["events are published in no order"]);
-    set_up(&deployment.config);
-    assert_eq!(sequence_findings(&deployment), json!([]));
+        assert!(!deployment.config.exists());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and PostgreSQL"]
+async fn the_offered_column_becomes_the_sequence() {
+    for (database, time) in [(Database::MySql, "DATETIME(6)"), (Database::Postgres, "TIMESTAMPTZ")] {
+        let table = format!(
+            "CREATE TABLE outbox (id VARCHAR(36) PRIMARY KEY, type VARCHAR(64), payload JSON,
+                created_at {time} NOT NULL DEFAULT CURRENT_TIMESTAMP(6), sent_at {time})"
+        );
+        for flags in [&[][..], &["--add-columns"]] {
+            let deployment = Deployment::new(database, Broker::Embedded).await;
+            deployment.run(&table).await;
+
+            let refusal = run_init(&deployment, flags);
+            refusal.assert_rejected(2, &["no serial column"]);
+            let statement = refusal.stderr.lines().find(|line| line.contains("ALTER TABLE")).unwrap();
+            deployment.run(statement).await;
+
+            run_init(&deployment, flags).assert_stdout(0, &["are published in"]);
+            let config = deployment.read_config();
+            assert!(!config.contains("[\"sequence\"]"), "the column is unused:\n{config}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_user_who_gives_up_the_order_gets_no_sequence_and_no_warning() {
+    for flag in ["--ordered=no", "--column=sequence="] {
+        let deployment = Deployment::new(Database::Sqlite, Broker::Embedded).await;
+
+        let output = init(&deployment, TIME, &[flag]).await;
+
+        output.assert_stdout(0, &["events are published in no order"]);
+        set_up(&deployment.config);
+        assert_eq!(sequence_findings(&deployment), json!([]));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,8 +156,8 @@ async fn a_sequence_that_cannot_order_its_rows_is_reported() {
 async fn a_time_is_reported_until_the_suggested_column_is_mapped(database: Database) {
     let deployment = Deployment::new(database, Broker::Embedded).await;
     let config = &deployment.config;
-    let flags = ["--column", "sequence=created_at", "--column", "created_at=created_at"];
-    init(&deployment, &format!("{TIME}, {VERSION}"), &flags).await;
+    let flags = ["--column", "sequence=created_at"];
+    init(&deployment, &format!("{TIME}, {VERSION}"), &flags).await.assert_stdout(0, &["is a time"]);
     deployment.replace_in_config("[store]", "relay.mode = \"ordered\"\n[store]");
     set_up(config);
 

@@ -55,7 +55,7 @@ pub struct Arguments {
     #[arg(long)]
     pub name: Option<String>,
     /// With yes, select ordered mode, in which a failed event holds back the later events of its aggregate. With no, give up
-    /// the order [default: the mode that keeps the order for the destination].
+    /// the order, which a table without a serial column needs [default: the mode that keeps the order for the destination].
     #[arg(long, value_parser = ["yes", "no"])]
     pub ordered: Option<String>,
     /// Accept the default answers, and fail at a question that has no safe default.

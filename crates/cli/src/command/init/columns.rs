@@ -15,6 +15,7 @@ use consign_store::mapping::{Identifier, OUTBOX_OPTIONAL, OUTBOX_REQUIRED, Outbo
 use super::arguments::Arguments;
 use super::draft::{Draft, usage};
 use super::existing::Existing;
+use super::sequence::{self, SerialColumn};
 use super::statuses;
 
 /// Other common names of the standard columns, in lower case and without underscores.
@@ -71,14 +72,6 @@ pub async fn section(
             .push(format!("stop any other program that publishes from {table} before you start consign."));
     }
 
-    if draft.keeps_order && column("sequence").is_none() {
-        draft.notes.push(
-            "ordered mode sorts this table by created_at, which is not exact. If a column has a serial number, pass \
-             --column sequence=NAME."
-                .into(),
-        );
-    }
-
     let statuses =
         statuses::map(draft, arguments, database, &mapping, column("status"), is_consign_table).await?;
     let is_numeric = column("event_id").is_some_and(|id| id.kind == ColumnKind::Integer);
@@ -86,6 +79,18 @@ pub async fn section(
         prefix: existing.write_id_prefix(draft, arguments, is_numeric)?,
         ..IdSettings::default()
     };
+
+    if column("sequence").is_none() {
+        if !column("event_id").is_some_and(|id| id.numbered) {
+            sequence::require_unordered(draft, existing, SerialColumn::Unique)?;
+        } else if draft.keeps_order {
+            draft.notes.push(
+                "ordered mode sorts this table by created_at and then by its serial id, which is not exact if the \
+                 producers' clocks differ."
+                    .into(),
+            );
+        }
+    }
 
     let mapping = mapping.with_statuses(statuses).with_ids(ids);
     let review = database.review_outbox(mapping.clone()).await;
@@ -125,10 +130,11 @@ fn map_columns(
             SYNONYMS.iter().find(|(name, _)| *name == standard).map_or("", |(_, synonyms)| synonyms);
         let is_exact = |column: &Column| plain(&column.name) == plain(standard);
         // A nullable column is not taken for `available_at`, because the relay never claims a row in which it is
-        // NULL.
+        // NULL. An auto-increment column is the sequence under any name.
         let is_synonym = |column: &Column| {
             synonyms.split_whitespace().any(|synonym| synonym == plain(&column.name))
                 && (standard != "available_at" || !column.nullable)
+                || standard == "sequence" && column.numbered
         };
 
         // Narrow down the candidates. Each comes with whether its values are unique.

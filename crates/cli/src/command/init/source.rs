@@ -33,6 +33,7 @@ use consign_store::outbox::source::survey::filtered_value_counts;
 use super::arguments::Arguments;
 use super::draft::{Draft, Usage, usage};
 use super::existing::Existing;
+use super::sequence::{self, SerialColumn};
 pub use content::PROPERTIES;
 use content::{DEBEZIUM, MessageColumns};
 use facts::{ALL_ROWS, Facts, GroupQuery, MANY_ROWS, Need, Stop};
@@ -99,6 +100,14 @@ pub async fn section(
     }
     rows::confirm(draft, arguments, table, &marker).await?;
     draft.survey = Some(survey);
+
+    // With `--column sequence=`, the user has declined a sequence.
+    let is_sequence_given = arguments.column.iter().any(|(standard, _)| standard == "sequence");
+    if is_debezium {
+        sequence::require_unordered_debezium(draft, table)?;
+    } else if content.column("sequence").is_none() && !is_sequence_given {
+        sequence::require_unordered(draft, table, SerialColumn::Plain)?;
+    }
     Ok(())
 }
 

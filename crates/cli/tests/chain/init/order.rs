@@ -142,7 +142,7 @@ async fn pushes_from_consigns_own_table_are_ordered_unless_the_user_declines() {
 #[ignore = "needs PostgreSQL"]
 async fn a_table_that_cannot_get_the_order_index_gets_ordered_mode() {
     let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
-    deployment.run("CREATE TABLE outbox (id TEXT PRIMARY KEY, type TEXT, payload TEXT)").await;
+    deployment.run("CREATE TABLE outbox (id SERIAL PRIMARY KEY, type TEXT, payload TEXT)").await;
     let store = deployment.store_url();
     let init = ["init", "--database", &store, "--broker", "embedded:q.db", "--add-columns", "--yes"];
 

@@ -116,7 +116,7 @@ async fn init_keeps_debeziums_ids_and_column_types_and_doctor_reports_a_prefix()
     let database = deployment.store_url();
     let broker = environment("CONSIGN_TEST_KAFKA_URL");
     run_command(
-        &["init", "--force", "--yes", "--database", &database, "--broker", &broker],
+        &["init", "--force", "--yes", "--ordered=no", "--database", &database, "--broker", &broker],
         &deployment.config,
     )
     .assert_success();

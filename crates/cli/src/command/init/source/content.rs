@@ -92,9 +92,10 @@ impl<'t> MessageColumns<'t> {
     /// comes late, because it may be made of the columns that are left.
     pub fn find(arguments: &Arguments, table: &'t Facts, marker: &SentMarker<'t>) -> Result<Self, Stop> {
         let columns = table.columns.iter().map(|(column, _)| column);
-        // A column can be the tag or the keys in addition to another meaning.
-        let reserving_flags =
-            arguments.column.iter().filter(|(standard, _)| PROPERTIES.iter().all(|(it, _)| it != standard));
+        // A column can be the sequence, the tag or the keys in addition to another meaning.
+        let reserving_flags = (arguments.column.iter()).filter(|(standard, _)| {
+            standard != "sequence" && PROPERTIES.iter().all(|(it, _)| it != standard)
+        });
         let named: Vec<&str> = reserving_flags.flat_map(|(_, names)| names.split(',')).collect();
         // A column of the marker gets no second meaning, unless it only selects rows, as in
         // `--pending topic=orders`.
@@ -190,7 +191,7 @@ impl<'t> MessageColumns<'t> {
                 let candidates: Vec<&Column> = numbered.chain(free).collect();
                 let version =
                     self.column("aggregate_version").filter(|_| self.column("aggregate_id").is_some());
-                exact_sequence(&candidates, version).or(self.column("created_at"))
+                exact_sequence(&candidates, version)
             }
             "attempts" => free.find(|column| is_attempts(column)),
             "last_error" => free.find(|column| is_last_error(column)),
