@@ -66,12 +66,11 @@ check 'Compose file' "${compose[@]}" --file "$packaging/compose.yaml" config
 check 'Kubernetes manifest' kubernetes-validate --strict "$packaging/kubernetes.yaml"
 
 # `migrate --print` validates the whole config, but opens only the database. Local files replace the database
-# and the token, so that the check connects to nothing. SQLite has no exclusive mode.
+# and the token, so that the check connects to nothing.
 (umask 077 && echo 0123456789abcdef >token && touch empty.db)
 mapfile -t variables < <(sed -n "s,/var/lib/consign/dashboard.token,$work/token,; s/^ *- \(CONSIGN__\)/\1/p" \
     "$packaging/compose.yaml")
 check 'Compose config' env "${variables[@]}" CONSIGN__STORE__URL="sqlite:$work/empty.db" \
-    CONSIGN__RELAY__MODE=competing \
     "$consign" migrate --print --config "$repository/examples/points/consign.postgres.toml"
 
 for language in Python Node Java Go; do

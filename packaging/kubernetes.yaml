@@ -23,10 +23,6 @@ data:
     [[outbox]]
     retention_days = 7    # the relay deletes sent events after this time, which ends their replay
 
-    # One replica publishes the events of each aggregate_id in order, and the other stands by.
-    [relay]
-    mode = "exclusive"
-
     [destination.bus]
     type = "rabbitmq"
     url = "${AMQP_URL}"

@@ -62,8 +62,8 @@ mkdir -m 755 secrets
 sed -n 's/^ *- { key: \(.*\), path: \(.*\) }$/\1 \2/p' "$manifest" | sort -u | while read -r key path; do
     echo "0123456789abcdef-$key" | install -m 440 -g 10001 /dev/stdin "secrets/$path"
 done
-# SQLite stands in for the database server, and has no exclusive mode.
-options=(--volume "$PWD/secrets:/run/secrets/consign:ro" --env CONSIGN__RELAY__MODE=competing
+# SQLite stands in for the database server.
+options=(--volume "$PWD/secrets:/run/secrets/consign:ro"
     --env DATABASE_URL=sqlite:/var/lib/consign/kubernetes.db --env AMQP_URL=amqp://127.0.0.1)
 run touch /var/lib/consign/kubernetes.db
 run "${entrypoint[@]}" migrate --online

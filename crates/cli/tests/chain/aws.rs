@@ -26,10 +26,10 @@ pub fn endpoint(variable: &str) -> String {
 /// The emulators keep queues only in memory, so the deployment has no broker to clean up.
 async fn example() -> Deployment {
     const RELAY: &str =
-        "[relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\npoll_max_milliseconds = 100\n";
+        "[relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\npoll_max_milliseconds = 100\n[setup]";
     let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
     let text = EXAMPLE
-        .replace("[relay]\n", RELAY)
+        .replace("[setup]", RELAY)
         .replace("postgres://postgres@127.0.0.1:23032/points_aws", &deployment.store_url())
         .replace("http://127.0.0.1:23024", &endpoint("CONSIGN_TEST_SQS_URL"))
         .replace("\"../", concat!("\"", env!("CARGO_MANIFEST_DIR"), "/../../examples/"))
@@ -70,7 +70,7 @@ async fn the_example_awards_points_once_and_a_replay_reaches_the_fifo_queue() {
 async fn a_fifo_queue_drops_the_retry_after_a_crash_and_stores_a_replay_and_a_requeue() {
     let deployment = example().await;
     // In ordered mode, each relay would wait for the partitions of the crashed one.
-    deployment.replace_in_config("mode = \"ordered\"", "mode = \"competing\"");
+    deployment.replace_in_config("[relay]", "[relay]\nmode = \"competing\"");
     let config = &deployment.config;
     let queued = || run_json(&["status"], config, 0)["queues"][0]["ready"].clone();
     let crash_after_publishing = async || {

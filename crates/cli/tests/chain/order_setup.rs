@@ -57,20 +57,22 @@ async fn assert_doctor_and_log_warn(deployment: &Deployment, fix: &str) {
 }
 
 #[test]
-fn the_manifest_and_the_examples_select_a_mode_with_order() {
-    for (file, mode) in [
-        ("packaging/kubernetes.yaml", "exclusive"),
-        ("examples/aws/consign.toml", "ordered"),
-        ("examples/kafka/consign.toml", "exclusive"),
-        ("examples/points/consign.postgres.toml", "exclusive"),
-        ("examples/points/orders.toml", "ordered"),
-        ("examples/rocketmq/consign.toml", "ordered"),
-        ("examples/shop/consign.toml", "exclusive"),
-        ("examples/shop/external.toml", "exclusive"),
+fn the_manifest_the_examples_and_the_guides_state_no_mode() {
+    // A copied mode stays when the config gets another receiver, whose order it may not keep.
+    for file in [
+        "packaging/kubernetes.yaml",
+        "examples/aws/consign.toml",
+        "examples/kafka/consign.toml",
+        "examples/points/consign.postgres.toml",
+        "examples/rocketmq/consign.toml",
+        "examples/shop/external.toml",
+        "examples/spring-rocketmq/consign.toml",
+        "docs/guides/kafka.md",
+        "docs/guides/postgres.md",
+        "docs/guides/rabbitmq.md",
+        "docs/guides/rocketmq.md",
     ] {
-        let text = read(file);
-        let config = text.rsplit("consign.toml: |").next().unwrap().split("\n---\n").next().unwrap();
-        assert_eq!(config.parse::<toml::Table>().unwrap()["relay"]["mode"].as_str(), Some(mode), "{file}");
+        assert!(!read(file).lines().any(|line| line.trim_start().starts_with("mode = ")), "{file}");
     }
 }
 

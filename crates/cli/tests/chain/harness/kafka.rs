@@ -27,12 +27,11 @@ impl Deployment {
         // The lease and the deadline are long, because their expiry on a slow machine would publish duplicates.
         const RELAY: &str = "[relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\npoll_max_milliseconds = 100\n[setup]";
         let deployment = Self::new(Database::Postgres, Broker::Kafka).await;
-        // A test that states no mode gets competing relays.
-        let example = example.replace("[relay]\nmode = \"exclusive\"\n", "");
         let text = changes.iter().fold(example.replace("[setup]", RELAY), |text, (from, to)| {
             assert!(text.contains(from), "{from:?} is not in the example");
             text.replace(from, to)
         });
+        // A test that states no mode gets competing relays.
         let text = if text.contains("mode = ") {
             text
         } else {

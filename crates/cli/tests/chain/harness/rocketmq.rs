@@ -35,7 +35,7 @@ impl Deployment {
     /// Like [`Deployment::rocketmq_example`], on the given cluster.
     pub async fn rocketmq_example_on(broker: Broker, change: impl FnOnce(&mut Table)) -> Self {
         Self::fifo_rocketmq_example(broker, |table| {
-            table["relay"]["mode"] = "competing".into();
+            table.insert("relay".into(), Table::from_iter([("mode".into(), "competing".into())]).into());
             let points = section_mut(section_mut(table, "destination"), "points");
             points.remove("message_type");
             for topic in points["topic"].as_array_mut().unwrap() {
@@ -46,7 +46,7 @@ impl Deployment {
         .await
     }
 
-    /// Keeps the example's ordered mode and FIFO topics, which the other constructors remove.
+    /// Keeps the example's default mode and FIFO topics, which the other constructors replace.
     pub async fn fifo_rocketmq_example(broker: Broker, change: impl FnOnce(&mut Table)) -> Self {
         let deployment = Self::unmigrated().await.with_broker(broker);
         let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/rocketmq");
