@@ -22,7 +22,8 @@ func pay(ctx context.Context, store *consign.Store[pgx.Tx], tx pgx.Tx, order Ord
 		return err
 	}
 	id := strconv.FormatInt(order.OrderID, 10)
-	_, err := store.Emit(ctx, tx, consign.Event{Type: "OrderPaid", Payload: order, AggregateID: id})
+	event := consign.Event{Type: "OrderPaid", Payload: order, AggregateType: "order", AggregateID: id}
+	_, err := store.Emit(ctx, tx, event)
 	return err
 }
 

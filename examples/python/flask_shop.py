@@ -30,5 +30,5 @@ def award_points(_: object, order: dict[str, int]) -> None:
 def pay(numbers: tuple[int, int, int]) -> None:
     order = dict(zip(("orderId", "userId", "amount"), numbers, strict=True))
     db.session.execute(text("INSERT INTO purchase_order VALUES (:orderId, :userId, :amount)"), order)
-    emit(db.session, "OrderPaid", order, aggregate_id=order["orderId"])
+    emit(db.session, "OrderPaid", order, aggregate_type="order", aggregate_id=order["orderId"])
     db.session.commit()

@@ -17,7 +17,7 @@ app = inbox.asgi(os.environ["WEBHOOK_SECRET"])
 def pay(order: dict[str, int]) -> None:
     with pool.connection() as db, db.transaction():
         db.execute("INSERT INTO purchase_order VALUES (%(orderId)s, %(userId)s, %(amount)s)", order)
-        emit(db, "OrderPaid", order, aggregate_id=order["orderId"])
+        emit(db, "OrderPaid", order, aggregate_type="order", aggregate_id=order["orderId"])
 
 
 @inbox.handler("OrderPaid", key="order:{orderId}:paid", fingerprint=["userId", "amount"])

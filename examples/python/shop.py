@@ -21,7 +21,7 @@ class OrderPaid(BaseModel, alias_generator=to_camel, validate_by_name=True):
 
 def pay(session: Session, order: OrderPaid) -> None:
     session.execute(text("INSERT INTO purchase_order VALUES (:order_id, :user_id, :amount)"), dict(order))
-    emit(session, "OrderPaid", order, aggregate_id=order.order_id)
+    emit(session, "OrderPaid", order, aggregate_type="order", aggregate_id=order.order_id)
 
 
 inbox = Inbox("points", engine)

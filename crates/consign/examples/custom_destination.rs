@@ -72,7 +72,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     for name in PRODUCTS {
         let mut tx = pool.begin().await?;
         sqlx::query("INSERT INTO product VALUES (?)").bind(name).execute(&mut *tx).await?;
-        let event = NewEvent::new("ProductAdded", name, format!(r#"{{"name":"{name}"}}"#));
+        let mut event = NewEvent::new("ProductAdded", name, format!(r#"{{"name":"{name}"}}"#));
+        event.aggregate.kind = Some("product".into());
         consign.outbox().append(&mut tx, event).await?;
         tx.commit().await?;
     }

@@ -32,7 +32,9 @@ async fn main() -> anyhow::Result<()> {
     let mut tx = pool.begin().await?;
     sqlx::query("INSERT INTO payment VALUES (42)").execute(&mut *tx).await?;
     // The event's type, the id of the order that it is about (its aggregate), and its payload.
-    consign.outbox().append(&mut tx, NewEvent::json("OrderPaid", 42, &OrderPaid { order: 42 })?).await?;
+    let mut event = NewEvent::json("OrderPaid", 42, &OrderPaid { order: 42 })?;
+    event.aggregate.kind = Some("order".into()); // so that order 42 and user 42 are two aggregates
+    consign.outbox().append(&mut tx, event).await?;
     tx.commit().await?;
     consign.wakeup().wake(); // optional: publish now instead of at the next poll
 

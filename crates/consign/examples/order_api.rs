@@ -70,7 +70,8 @@ async fn create_order(shop: Shop, call: Call, order: NewOrder) -> Result<Respons
     };
 
     let id = insert.execute(&mut **run.tx()).await?.last_insert_rowid();
-    let event = NewEvent::json("OrderCreated", id, &OrderCreated { id, amount: order.amount })?;
+    let mut event = NewEvent::json("OrderCreated", id, &OrderCreated { id, amount: order.amount })?;
+    event.aggregate.kind = Some("order".into());
     shop.outbox.append(run.tx(), event).await?;
 
     let answer = run.finish(respond::json(StatusCode::CREATED, &json!({ "id": id }))).await?;
@@ -113,7 +114,8 @@ async fn award(
     let points = order.amount / loyalty.amount_per_point;
     sqlx::query("INSERT INTO award VALUES (?, ?)").bind(order.id).bind(points).execute(&mut **tx).await?;
 
-    let event = NewEvent::json("PointsAwarded", order.id, &PointsAwarded { order: order.id, points })?;
+    let mut event = NewEvent::json("PointsAwarded", order.id, &PointsAwarded { order: order.id, points })?;
+    event.aggregate.kind = Some("order".into());
     loyalty.outbox.append(tx, event).await?;
     Ok(())
 }

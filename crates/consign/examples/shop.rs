@@ -31,7 +31,8 @@ async fn pay(pool: &SqlitePool, consign: &Running<Sqlite>, paid: &OrderPaid) -> 
     let mut tx = pool.begin().await?;
     let order = sqlx::query("INSERT INTO purchase_order VALUES (?, ?, ?)");
     order.bind(paid.order).bind(paid.user).bind(paid.amount).execute(&mut *tx).await?;
-    let event = NewEvent::json("OrderPaid", paid.order, paid)?;
+    let mut event = NewEvent::json("OrderPaid", paid.order, paid)?;
+    event.aggregate.kind = Some("order".into());
     consign.outbox().append(&mut tx, event).await?;
     tx.commit().await?;
     consign.wakeup().wake();

@@ -27,7 +27,8 @@ func sell(ctx context.Context, store *consign.Store[*sql.Tx], sale Sale) error {
 		if _, err := tx.ExecContext(ctx, "INSERT INTO sale VALUES ($1, $2)", sale.ID, sale.Amount); err != nil {
 			return err
 		}
-		_, err := store.Emit(ctx, tx, consign.Event{Type: "Sold", Payload: sale})
+		event := consign.Event{Type: "Sold", Payload: sale, AggregateType: "sale", AggregateID: fmt.Sprint(sale.ID)}
+		_, err := store.Emit(ctx, tx, event)
 		return err
 	})
 }

@@ -14,7 +14,7 @@ export const OrderPaid = z.object({ orderId: positive, userId: positive, amount:
 export async function pay(tx: ClientBase, order: z.infer<typeof OrderPaid>): Promise<void> {
   const { orderId, userId, amount } = order;
   await tx.query("INSERT INTO purchase_order VALUES ($1, $2, $3)", [orderId, userId, amount]);
-  await store.emit(tx, { type: "OrderPaid", payload: order, aggregateId: orderId });
+  await store.emit(tx, { type: "OrderPaid", payload: order, aggregateType: "order", aggregateId: orderId });
 }
 
 export const inbox = new Inbox("points", store).on(

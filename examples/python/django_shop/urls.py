@@ -14,7 +14,8 @@ from .models import Account, Order
 @transaction.atomic
 def pay(order_id: int, user_id: int, amount: int) -> None:
     Order.objects.create(id=order_id, user_id=user_id, amount=amount)
-    emit("OrderPaid", {"orderId": order_id, "userId": user_id, "amount": amount}, aggregate_id=order_id)
+    order = {"orderId": order_id, "userId": user_id, "amount": amount}
+    emit("OrderPaid", order, aggregate_type="order", aggregate_id=order_id)
 
 
 inbox = Inbox("points")

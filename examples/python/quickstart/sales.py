@@ -17,7 +17,7 @@ def create_tables() -> None:
 def sell(**sale: int) -> None:
     with engine.begin() as db:  # both rows are stored, or neither
         db.execute(text("INSERT INTO sale VALUES (:id, :amount)"), sale)
-        emit(db, "Sold", sale, aggregate_id=sale["id"], schema="consign")
+        emit(db, "Sold", sale, aggregate_type="sale", aggregate_id=sale["id"], schema="consign")
 
 
 @inbox.handler("Sold", key="sale:{id}:sold")  # takes effect once per sale

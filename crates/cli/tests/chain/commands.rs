@@ -202,8 +202,14 @@ async fn the_readme_sql_works_on_unmigrated_tables() {
     deployment.run("REPLACE INTO points_account (user_id, points) VALUES (7, 0)").await;
 
     let everything = Child::start("run", &config, &[]);
-    for readme in ["docs/guides/producers.md", "examples/points/README.md"] {
-        deployment.run("DELETE FROM outbox_event").await;
+    for (readme, preparation) in [
+        ("examples/points/README.md", "DELETE FROM outbox_event"),
+        (
+            "docs/guides/producers.md",
+            "DELETE FROM outbox_event; ALTER TABLE outbox_event ADD aggregate_type VARCHAR(64)",
+        ),
+    ] {
+        deployment.run(preparation).await;
         deployment.run("DELETE FROM consumed_operation; DELETE FROM purchase_order").await;
         let before = deployment.number("SELECT points FROM points_account WHERE user_id = 7").await;
 

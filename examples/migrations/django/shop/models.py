@@ -12,6 +12,7 @@ class PayloadField(models.JSONField):
 
 class OutboxEvent(models.Model):
     event_id = models.CharField(primary_key=True, max_length=64, default=uuid.uuid4)
+    aggregate_type = models.CharField(max_length=64, null=True)
     aggregate_id = models.CharField(max_length=128, null=True)
     event_type = models.CharField(max_length=64)
     payload = PayloadField()

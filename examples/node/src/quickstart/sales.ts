@@ -12,7 +12,7 @@ type Sale = { id: number; amount: number };
 export async function sell(sale: Sale): Promise<void> {
   await store.transaction(async (tx) => {
     await tx.query("INSERT INTO sale VALUES ($1, $2)", [sale.id, sale.amount]);
-    await store.emit(tx, { type: "Sold", payload: sale, aggregateId: sale.id });
+    await store.emit(tx, { type: "Sold", payload: sale, aggregateType: "sale", aggregateId: sale.id });
   });
 }
 

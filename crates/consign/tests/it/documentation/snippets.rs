@@ -23,7 +23,9 @@ async fn produce_without_a_relay(
     use consign::outbox::{NewEvent, OutboxMapping, PostgresDatabase, PostgresOutbox};
 
     let outbox = PostgresOutbox::new(PostgresDatabase::beside(&pool), OutboxMapping::default(), "shop");
-    outbox.append(&mut tx, NewEvent::json("OrderPaid", paid.order, &paid)?).await?;
+    let mut event = NewEvent::json("OrderPaid", paid.order, &paid)?;
+    event.aggregate.kind = Some("order".into());
+    outbox.append(&mut tx, event).await?;
 
     let _in_own_schema = OutboxMapping::new(Identifier::table("consign.outbox_event")?);
     Ok(())

@@ -38,7 +38,7 @@ public class Sales {
         @Transactional
         public void sell(Sale sale) {
             jdbc.sql("INSERT INTO sale VALUES (:id, :amount)").paramSource(sale).update();
-            store.emit(Event.of("Sold", sale));
+            store.emit(Event.of("Sold", sale).withAggregate("sale", sale.id()));
         }
 
         @GetMapping("/invoices")
