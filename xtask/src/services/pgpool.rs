@@ -55,7 +55,8 @@ pub fn server(site: &Site, pgpool: &Program) -> Result<Command> {
     fs::write(data.join("pgpool.conf"), settings)?;
 
     let programs = program::fetch(site, Service::Postgres.package())?.path(BIN);
-    let (bin, pgpool) = (programs.display(), pgpool.path("usr/sbin/pgpool"));
+    let bin = programs.display();
+    let pgpool = pgpool.path("usr/sbin/pgpool");
     let postgres = format!("{bin}/postgres -h 127.0.0.1 --unix-socket-directories= --jit=off --fsync=off");
     let script = format!(
         "rm -rf primary standby pgpool.pid

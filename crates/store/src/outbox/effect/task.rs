@@ -42,7 +42,8 @@ pub struct TaskMarker {
 impl Database {
     /// Reads the rows of a consumer's business key. A missing table counts as empty.
     pub async fn task_runs(&self, consumer: &str, key: &str) -> Result<TaskRuns, StoreError> {
-        let (consumer, key) = (consumer.to_owned(), key.to_owned());
+        let consumer = consumer.to_owned();
+        let key = key.to_owned();
         let reading = self.read(move |session| {
             async move {
                 if !has_table(session).await? {
@@ -63,7 +64,8 @@ impl Database {
         consumer: &str,
         idempotency_key: &str,
     ) -> Result<Option<String>, StoreError> {
-        let (name, state) = (format!("{consumer}{CALL_ROW}"), idempotency_key.to_owned());
+        let name = format!("{consumer}{CALL_ROW}");
+        let state = idempotency_key.to_owned();
         let reading = self.read(move |session| {
             async move {
                 if !has_table(session).await? {
