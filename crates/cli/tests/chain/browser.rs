@@ -21,10 +21,7 @@ const TOKEN: &str = "the-token-of-mei";
 #[ignore = "needs Chromium (--full)"]
 async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escapes_html() {
     let deployment = Deployment::on_sqlite_and_embedded().await;
-    deployment.copy_config("mei.token", |_| TOKEN.into());
-    deployment.append_config(&format!(
-        "{LISTEN}token = [{{ name = \"mei\", file = \"mei.token\", role = \"operator\" }}]\n[reconcile]\nwork_folder = \"work\""
-    ));
+    deployment.append_config(&format!("{}[reconcile]\nwork_folder = 'work'", dashboard_section(&deployment)));
     deployment.insert_history(60).await;
     // 42 events a second, from 10 to 20 minutes ago.
     deployment.run(
@@ -75,11 +72,16 @@ async fn sign_in(browser: &Browser, url: &str) {
     browser.shows("mei · operator").await;
 }
 
+/// Writes the operator's token, and returns the config section that accepts it.
+fn dashboard_section(deployment: &Deployment) -> String {
+    deployment.write_file("mei.token", TOKEN);
+    format!("{LISTEN}token = [{{ name = 'mei', file = 'mei.token', role = 'operator' }}]\n")
+}
+
 /// Starts a dashboard for the deployment, and signs in. Returns the process and its address.
 async fn open_dashboard(browser: &Browser, deployment: &Deployment) -> (Child, String) {
-    deployment.copy_config("mei.token", |_| TOKEN.into());
-    let tokens = "token = [{ name = 'mei', file = 'mei.token', role = 'operator' }]";
-    let config = deployment.copy_config("dashboard.toml", |text| format!("{text}\n{LISTEN}{tokens}"));
+    let section = dashboard_section(deployment);
+    let config = deployment.copy_config("dashboard.toml", |text| format!("{text}\n{section}"));
     let dashboard = Child::start("dashboard", &config, &[]);
     let home = format!("http://{}", dashboard.dashboard_address().await);
     sign_in(browser, &format!("{home}/dead")).await;
@@ -91,18 +93,26 @@ async fn type_into(browser: &Browser, field: &str, text: &str) {
     browser.press(text).await;
 }
 
+/// Presses the button of an action, waits until the question shows `text`, and confirms it.
+async fn confirm(browser: &Browser, action: &str, text: &str) {
+    let button = format!("[value={action}]");
+    browser.click(&button).await;
+    browser.shows(text).await;
+    browser.click(&button).await;
+}
+
+/// Like [`confirm`], with a note in the action's form.
+async fn confirm_with_note(browser: &Browser, action: &str, text: &str) {
+    type_into(browser, &format!("form:has([value={action}]) [name=note]"), "T-1").await;
+    confirm(browser, action, text).await;
+}
+
 async fn sign_in_and_out_of_another_service(browser: &Browser, home: &str) {
     let other = Deployment::on_sqlite_and_embedded().await;
-    other.copy_config("mei.token", |_| TOKEN.into());
-    other.append_config(&format!(
-        "{LISTEN}token = [{{ name = 'mei', file = 'mei.token', role = 'operator' }}]"
-    ));
-    let program = Child::start("dashboard", &other.config, &[]);
-    let other_page = format!("http://{}/audit", program.dashboard_address().await);
+    let (_dashboard, other_home) = open_dashboard(browser, &other).await;
 
-    sign_in(browser, &other_page).await;
-    for page in [&format!("{home}/audit"), &other_page] {
-        browser.open(page).await;
+    for service in [home, &other_home] {
+        browser.open(&format!("{service}/audit")).await;
         browser.shows("mei · operator").await;
     }
     browser.click("[action$=logout] button").await;

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::driver::Browser;
-use super::{open_dashboard, type_into};
+use super::{confirm_with_note, open_dashboard, type_into};
 use crate::harness::child::drain;
 use crate::harness::events::numbers_table;
 use crate::harness::{Child, Database, Deployment, WAIT_LIMIT};
@@ -44,10 +44,7 @@ async fn settle_a_task(browser: &Browser) {
     browser.shows(&format!("at the provider: {IDEMPOTENCY_KEY}")).await;
     assert_eq!(browser.until(ACTIONS).await, json!(["done", "requeue", "discard"]));
     browser.photograph("task").await;
-    type_into(browser, "[name=note]", "T-1").await;
-    browser.click("[value=done]").await;
-    browser.shows("charge · Due · sale:1").await;
-    browser.click("[value=done]").await;
+    confirm_with_note(browser, "done", "charge · Due · sale:1").await;
     browser.shows("an operator marked the task as done").await;
     assert_eq!(deployment.lines("SELECT business_key FROM consumed_operation").await, ["sale:1"]);
 
@@ -57,7 +54,7 @@ async fn settle_a_task(browser: &Browser) {
     browser.shows("等待 invoice").await;
     deployment.run("DELETE FROM outbox_event WHERE event_id = 'follower'").await;
     browser.open(&format!("{home}/event?id=invoice&language=en")).await;
-    discard(browser).await;
+    confirm_with_note(browser, "discard", "Discard 1 dead letter?").await;
     browser.shows("Finished").await;
     browser.open(&format!("{home}/search?q=sale:2")).await;
     browser.shows("the event was discarded").await;
@@ -68,32 +65,19 @@ async fn settle_a_task(browser: &Browser) {
     assert_eq!(browser.until("[document.querySelector('tbody .bad')]").await, json!([null]));
 }
 
-async fn discard(browser: &Browser) {
-    type_into(browser, "form:has([value=discard]) [name=note]", "T-2").await;
-    browser.click("[value=discard]").await;
-    browser.shows("Discard 1 dead letter?").await;
-    browser.click("[value=discard]").await;
-}
-
 async fn discard_and_decline_a_call(browser: &Browser, home: &str, key: &str) {
     browser.open(&format!("{home}/event?id=e-1")).await;
     type_into(browser, "[name=reference]", " ").await;
     browser.click("[value=done]").await;
     browser.until("document.activeElement.matches('[name=reference]:invalid')").await;
 
-    type_into(browser, "form:has([value=discard]) [name=note]", "T-2").await;
-    browser.click("[value=discard]").await;
-    browser.shows("Calls that may have been executed: 1").await;
-    browser.click("[value=discard]").await;
+    confirm_with_note(browser, "discard", "Calls that may have been executed: 1").await;
     browser.shows("Finished").await;
 
     browser.open(&format!("{home}/event?id=e-1")).await;
     browser.shows(&format!("at the provider: {key}")).await;
     assert_eq!(browser.until(ACTIONS).await, json!(["done", "declined"]));
-    type_into(browser, "form:has([value=declined]) [name=note]", "T-3").await;
-    browser.click("[value=declined]").await;
-    browser.shows(&format!("e-1 · blind · idempotency key {key}")).await;
-    browser.click("[value=declined]").await;
+    confirm_with_note(browser, "declined", &format!("e-1 · blind · idempotency key {key}")).await;
     browser.shows("the provider declined the call").await;
 
     browser.open(&format!("{home}/effects")).await;

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::driver::Browser;
-use super::{open_dashboard, type_into};
+use super::{confirm, confirm_with_note, open_dashboard, type_into};
 use crate::harness::child::drain;
 use crate::harness::command::run_command;
 use crate::harness::{Child, Deployment, WAIT_LIMIT};
@@ -45,9 +45,7 @@ async fn keep_after_a_reprocessing(browser: &Browser, home: &str) {
         browser.until("/amount=10\\s+and then .*amount=200/.test(document.body.innerText)").await;
     }
 
-    browser.click("[value=keep]").await;
-    browser.shows("order:80:paid · user_id=7, amount=3000").await;
-    browser.click("[value=keep]").await;
+    confirm(browser, "keep", "order:80:paid · user_id=7, amount=3000").await;
 
     browser.shows("not applied: the earlier message was kept").await;
     browser.open(&format!("{home}/events?status=SENT&key=80")).await;
@@ -63,10 +61,7 @@ async fn discard_two_causes(browser: &Browser, deployment: &Deployment, home: &s
     assert_eq!(browser.until("document.querySelectorAll('.letters').length").await, 2);
 
     browser.click("[name=all]").await;
-    type_into(browser, "[name=note]", "T-2").await;
-    browser.click("[value=discard]").await;
-    browser.shows("Discard 2 dead letters?").await;
-    browser.click("[value=discard]").await;
+    confirm_with_note(browser, "discard", "Discard 2 dead letters?").await;
     browser.shows("Finished").await;
 
     browser.open(&format!("{home}/search?q=70")).await;
