@@ -15,7 +15,7 @@ use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
 use consign_core::event::{Event, EventId};
 use consign_core::route::DestinationName;
 use consign_store::Outbox;
-use consign_store::effect::{InDoubtRecord, OpenEffects, ResultRecord};
+use consign_store::effect::{EffectRecords, InDoubtRecord, OpenEffects, ResultRecord};
 use consign_store::record::Audit;
 use serde::Serialize;
 
@@ -122,6 +122,29 @@ pub async fn open(config: &Config, outbox: &Outbox, limit: u32) -> anyhow::Resul
     Ok((listed, total))
 }
 
+/// Returns the records of these events' calls. A config without HTTP calls need not have their tables.
+async fn read_records(config: &Config, outbox: &Outbox, ids: &[EventId]) -> anyhow::Result<EffectRecords> {
+    Ok(if config.has_effects() { outbox.effects(ids).await? } else { EffectRecords::default() })
+}
+
+/// Returns instructions for the operator, if the event's call is in doubt and no relay can resolve it.
+fn pending_decision(config: &Config, records: &EffectRecords, id: &EventId) -> Option<String> {
+    records.doubt(id.as_str())?;
+    operator_action(config, records.doubts.get(id.as_str())?)
+}
+
+/// Returns why the event's call, which has succeeded, must not be sent again.
+fn harmful_repeat(config: &Config, records: &EffectRecords, id: &EventId) -> Option<String> {
+    let result = records.done(id.as_str())?;
+    let options = find_provider(config, &result.destination)?;
+    (!options.terms().is_duplicate_safe(result.since, options.limits.deadline)).then(|| {
+        format!(
+            "was already executed at {}, which would execute it again: write a new event if you want that",
+            result.destination
+        )
+    })
+}
+
 /// Returns the events that a relay would not send again, with reasons. The relay enforces this; here it only
 /// produces an early error message.
 pub async fn withheld(
@@ -129,38 +152,21 @@ pub async fn withheld(
     outbox: &Outbox,
     ids: &[EventId],
 ) -> anyhow::Result<HashMap<EventId, String>> {
-    if !config.has_effects() {
-        return Ok(HashMap::new());
-    }
-    let records = outbox.effects(ids).await?;
-    let why = |id: &EventId| {
-        let Some(result) = records.done(id.as_str()) else {
-            return operator_action(config, records.doubts.get(id.as_str())?);
-        };
-        let options = find_provider(config, &result.destination)?;
-        // The call has succeeded, so it may be sent again only if a duplicate is still safe.
-        (!options.terms().is_duplicate_safe(result.since, options.limits.deadline)).then(|| {
-            format!(
-                "was already executed at {}, which would execute it again: write a new event if you want \
-                 that",
-                result.destination
-            )
-        })
-    };
+    let records = read_records(config, outbox, ids).await?;
+    let why = |id| pending_decision(config, &records, id).or_else(|| harmful_repeat(config, &records, id));
     Ok(ids.iter().filter_map(|id| Some((id.clone(), why(id)?))).collect())
 }
 
-/// Returns those of `ids` whose call is in doubt, and which no relay sends again without an operator's decision.
+/// Returns those of the [`withheld`] events whose call is in doubt.
 pub async fn undecided(config: &Config, outbox: &Outbox, ids: &[EventId]) -> anyhow::Result<Vec<EventId>> {
-    if !config.has_effects() {
-        return Ok(Vec::new());
-    }
-    let records = outbox.effects(ids).await?;
-    let is_undecided = |id: &&EventId| {
-        let record = records.doubts.get(id.as_str()).filter(|_| records.done(id.as_str()).is_none());
-        record.is_some_and(|record| operator_action(config, record).is_some())
-    };
-    Ok(ids.iter().filter(is_undecided).cloned().collect())
+    let records = read_records(config, outbox, ids).await?;
+    Ok(ids.iter().filter(|id| pending_decision(config, &records, id).is_some()).cloned().collect())
+}
+
+/// Returns whether the provider has declined a call, even if the config counts that as confirmed. Of the statuses, only
+/// 402 is certain: a 409 may mean that an earlier request has succeeded.
+pub fn is_declined(answer: &Answer) -> bool {
+    answer.is_declined_by_operator() || answer.verdict == Verdict::Confirmed && answer.status == Some(402)
 }
 
 /// Returns whether the event is a push that may be repeated, so that its unknown outcome needs no decision.
@@ -176,10 +182,7 @@ pub async fn keys_in_doubt(
     outbox: &Outbox,
     ids: &[EventId],
 ) -> anyhow::Result<HashMap<String, String>> {
-    if !config.has_effects() {
-        return Ok(HashMap::new());
-    }
-    let records = outbox.effects(ids).await?;
+    let records = read_records(config, outbox, ids).await?;
     let in_doubt = records.doubts.values().filter(|record| {
         records.doubt(&record.event_id).is_some() && !push::retries_safely(config, &record.destination)
     });
@@ -212,7 +215,7 @@ pub enum CallDecision<'r> {
     Declined,
 }
 
-/// Records an operator's decision on the call of a dead or discarded event, or on a task, and returns the answer that is stored for it.
+/// Records an operator's decision on the call of a dead or discarded event, or on a task. Returns the stored answer.
 pub async fn resolve(
     config: &Config,
     (declared, outbox): (&OutboxConfig, &Outbox),
@@ -263,13 +266,19 @@ pub async fn resolve(
 
     let was_discarded = traced.status == "DISCARDED";
     if was_discarded || matches!(decision, CallDecision::Declined) {
-        let doubt = records.doubts.get(id.as_str()).and_then(|record| record.doubt.as_ref());
-        let doubt = doubt.filter(|_| records.done(id.as_str()).is_none());
-        let doubt =
-            doubt.context("the call is not in doubt: run `consign trace` on the event to see its result")?;
+        let doubt = records
+            .doubt(id.as_str())
+            .context("the call is not in doubt: run `consign trace` on the event to see its result")?;
         ensure!(
             doubt.heard.is_none() || was_discarded,
             "the provider's response has arrived late: run `consign dead requeue ID`, which records it"
+        );
+        let has_succeeded = doubt.heard.as_ref().is_some_and(|late| {
+            late.verdict == Verdict::Confirmed && late.status.is_none_or(|status| status < 400)
+        });
+        ensure!(
+            !has_succeeded || matches!(decision, CallDecision::Done { .. }),
+            "a late response of the provider shows that it has executed the call: mark the call as done"
         );
     }
 

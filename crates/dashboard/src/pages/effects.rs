@@ -106,7 +106,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
 /// Names a call's result, and its source.
 fn describe_outcome(visit: &Visit<'_>, answer: &Answer) -> String {
     let outcome = match answer.verdict {
-        _ if answer.is_declined_by_operator() => visit.say("declined", "已拒绝"),
+        _ if effects::is_declined(answer) => visit.say("declined", "已拒绝"),
         Verdict::Confirmed => visit.say("confirmed", "已确认"),
         Verdict::Rejected => visit.say("rejected", "被拒绝"),
     };

@@ -11,7 +11,7 @@ use consign_store::effect::{EffectRecords, ResultRecord};
 use super::Contents;
 use super::links::LinkTarget;
 use super::report::{Evidence, Handoff, Reason, TraceLines};
-use crate::effects::Open;
+use crate::effects::{Open, is_declined};
 use crate::places::{self, Answer, Sender};
 use crate::push;
 
@@ -102,6 +102,7 @@ fn report_result(
         _ if answer.is_declined_by_operator() => {
             (Evidence::Recorded, "an operator recorded that the provider declined the call")
         }
+        _ if is_declined(answer) => (Evidence::Recorded, "the provider declined the call"),
         (Verdict::Confirmed, LearntBy::Person) if answer.receipt.is_some() => {
             (Evidence::Recorded, "an operator marked the task as done, which wrote only its marker")
         }

@@ -326,6 +326,10 @@ async fn a_discarded_call_stays_in_doubt(deployment: Deployment) {
     run_trace(&["e-1"], config)
         .assert_stdout(3, &["may have been executed", request.header("idempotency-key")]);
     assert_eq!(run_json(&["calls", "list"], config, 0)["total"], 0, "a discard must end the warning");
+    let late_success = "outcome = 'confirmed', learnt_by = 'answer', status = 200, body_cut = FALSE";
+    deployment.run(&format!("UPDATE consign_effect_doubt SET {late_success} WHERE event_id = 'e-1'")).await;
+    run_command(&["dead", "resolve", "e-1", "--declined"], config)
+        .assert_stderr(1, &["has executed the call"]);
     for code in [0, 1] {
         run_json(&["dead", "resolve", "e-1", "--done", "re_1"], config, code);
         run_json(&["dead", "resolve", "e-2", "--declined"], config, code);

@@ -10,8 +10,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::harness::child::{DEBUG_LOG, drain};
-use crate::harness::command::{in_parallel, run_command};
-use crate::harness::{Child, Deployment, WAIT_LIMIT};
+use crate::harness::command::{in_parallel, run_command, set_up};
+use crate::harness::config::base_config;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
 /// Starts a provider that responds to `{"say":"403 blocked"}` accordingly, or with 500 while `down` is set.
@@ -142,4 +143,28 @@ async fn an_outage_is_reported_and_only_declined_calls_go_dead() {
     );
     assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_effect_doubt").await, 0);
     eventually(WAIT_LIMIT, || async { relay.log().contains("circuit opened") }).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_402_that_counts_as_confirmed_is_shown_as_declined() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    deployment.write_config(&format!(
+        "{}[[route]]\nevent_type = '*'\ndestination = 'hook'\n\
+         [destination.hook]\ntype = 'http'\nurl = 'http://{}/'\nallow_networks = ['127.0.0.1']\nduplicates = 'harmless'\n\
+         answer = [{{ status = [402, 409], outcome = 'confirmed' }}]\n",
+        base_config(&deployment.store_url()),
+        provider(Arc::default()).await
+    ));
+    set_up(&deployment.config);
+    deployment.insert_event_of(1, "card", "Due", r#"{"say":"402 declined"}"#).await;
+    deployment.insert_event_of(2, "twice", "Due", r#"{"say":"409 already refunded"}"#).await;
+
+    let relay = Child::monitored("relay", &deployment.config, &[]);
+
+    deployment.until_sent(WAIT_LIMIT, 2).await;
+    let calls = Client::of(&relay).await.get("/effects").await.body;
+    assert_contains(&calls, &["declined · response 402", "confirmed · response 409"]);
+    run_command(&["trace", "card"], &deployment.config)
+        .unwrapped()
+        .assert_stdout(0, &["nothing is pending", "the provider declined the call"]);
 }
