@@ -230,14 +230,17 @@ def test_first_and_last_failure_are_errors_and_operators_see_their_place(site: S
 
 @on_both
 def test_operators_find_the_key_that_the_provider_got_and_mark_a_task_as_done(site: Site) -> None:
-    failing, finished = Job(site, fail=ALWAYS), Job(site, "Job", order=1)
+    failing = Job(site, fail=ALWAYS)
+    finished = [Job(site), Job(site, "Job", order=1)]
     limits = {"task": True, "attempts": 2, "backoff_seconds": [0], "on_give_up": True}
     site.start(handlers={"Task": limits, "Job": {**limits, "key": "order:{order}"}}, timeout_seconds=PATIENT)
-    site.until("the last attempts", site.events, {failing.id: "DEAD", finished.id: "SENT"})
-    (key,), (other_key,) = (set(job.calls("idempotency_key")) for job in (failing, finished))
+    ended = {failing.id: "DEAD"} | {job.id: "SENT" for job in finished}
+    site.until("the last attempts", site.events, ended)
+    (key,) = set(failing.calls("idempotency_key"))
 
     assert f"idempotency key {key}" in " ".join(site.run("trace", failing.id, code=3).output.split())
-    assert f"{finished.id}: done" in site.run("trace", other_key).output
+    for job in finished:
+        assert f"{job.id}: done" in site.run("trace", *job.calls("idempotency_key")).output
     site.run("dead", "resolve", failing.id, "--done", "ch_1")
 
     assert f"{failing.id}: done" in site.run("trace", key).output

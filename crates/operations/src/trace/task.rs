@@ -7,9 +7,14 @@ use std::sync::Arc;
 
 use consign_core::effect::{LearntBy, key_of};
 use consign_core::event::{Event, EventId};
+use consign_core::json::Json;
+use consign_core::operation::Comparison;
 use consign_socket::lookup;
+use consign_store::Outbox;
+use consign_store::criteria::Criteria;
 use consign_store::effect::EffectRecords;
 use consign_store::walk::{Position, Rows};
+use futures_util::future::join;
 use tokio::time::Instant;
 
 use super::by_id::FailedLookups;
@@ -26,8 +31,16 @@ const PAGE_ROWS: u32 = 1000;
 pub enum TaskSearch {
     /// The rows of unfinished tasks, which store the key.
     Unfinished,
-    /// The markers, from each of which the key is derived.
+    /// The markers and the sent events, from each of which the key is derived.
     Finished,
+}
+
+/// The result of deriving idempotency keys until one matches.
+enum ScanResult {
+    /// Holds the task's business key.
+    Found(String),
+    Absent,
+    OutOfTime,
 }
 
 /// Reports the idempotency key of a push that its handler has not finished, or why none is known.
@@ -84,7 +97,7 @@ pub async fn find_events(
                 }
                 .await
             }
-            TaskSearch::Finished => scan_markers(handler, idempotency_key, found).await,
+            TaskSearch::Finished => find_finished(handler, &senders, idempotency_key, found).await,
         };
         let key = key.unwrap_or_else(|failure| {
             failures.add(first, failure);
@@ -101,15 +114,31 @@ pub async fn find_events(
     }
 }
 
-/// Returns the business key of the marker from which a package derives this idempotency key.
-async fn scan_markers(
+/// Returns the business key of the finished task that had this idempotency key.
+async fn find_finished(
     handler: &HandlerInbox,
+    senders: &[&Sender],
     idempotency_key: &str,
     found: &mut NamedEvents,
 ) -> Answer<Option<String>> {
+    let markers = Box::pin(scan_markers(handler, idempotency_key));
+    let payloads = Box::pin(scan_payloads(handler, senders, idempotency_key));
+    match join(markers, payloads).await {
+        (Ok(ScanResult::Found(key)), _) | (_, Ok(ScanResult::Found(key))) => Ok(Some(key)),
+        (Err(failure), _) | (_, Err(failure)) => Err(failure),
+        (Ok(ScanResult::Absent), Ok(ScanResult::Absent)) => Ok(None),
+        (Ok(ScanResult::OutOfTime), _) | (_, Ok(ScanResult::OutOfTime)) => {
+            found.is_partial = true;
+            Ok(None)
+        }
+    }
+}
+
+/// Derives the key from each marker.
+async fn scan_markers(handler: &HandlerInbox, idempotency_key: &str) -> Answer<ScanResult> {
     let inbox = handler.inbox.clone()?;
     if !handler.config.keeps_records(&handler.consumer) || !query(inbox.keeps("fingerprint")).await? {
-        return Ok(None);
+        return Ok(ScanResult::Absent);
     }
     let table = &handler.config.inbox;
     let rows = Rows {
@@ -127,16 +156,70 @@ async fn scan_markers(
         for row in &page.kept {
             let [key, fingerprint] = [0, 1].map(|cell| row.cells[cell].as_deref().unwrap_or_default());
             if derive_key(&handler.consumer, key, fingerprint) == idempotency_key {
-                return Ok(Some(key.to_owned()));
+                return Ok(ScanResult::Found(key.to_owned()));
             }
         }
         if page.rows < PAGE_ROWS {
-            return Ok(None);
+            return Ok(ScanResult::Absent);
         }
         position = page.end;
     }
-    found.is_partial = true;
-    Ok(None)
+    Ok(ScanResult::OutOfTime)
+}
+
+/// Derives the key from the payload of each sent push, the newest first. Under a business key with `{event_id}`, the
+/// marker has only the start of the payload's fingerprint.
+async fn scan_payloads(
+    handler: &HandlerInbox,
+    senders: &[&Sender],
+    idempotency_key: &str,
+) -> Answer<ScanResult> {
+    let deadline = Instant::now() + lookup::trace_timeout();
+    let sent = Criteria::new("SENT");
+    for sender in senders {
+        let store = sender.store.clone()?;
+        let mut after = None;
+        loop {
+            if Instant::now() >= deadline {
+                return Ok(ScanResult::OutOfTime);
+            }
+            let page = query(store.find(&sent, true, after.as_ref(), PAGE_ROWS)).await?;
+            let ids: Vec<EventId> =
+                page.items.iter().map(|row| EventId::stored(&*row.event.event_id)).collect();
+            if let Some(key) = match_payloads(&store, &ids, &handler.consumer, idempotency_key).await? {
+                return Ok(ScanResult::Found(key));
+            }
+
+            let Some(next) = page.next else { break };
+            after = Some(next);
+        }
+    }
+    Ok(ScanResult::Absent)
+}
+
+/// Returns the business key of the event among `ids` whose payload gives this idempotency key.
+async fn match_payloads(
+    store: &Outbox,
+    ids: &[EventId],
+    inbox: &str,
+    idempotency_key: &str,
+) -> Answer<Option<String>> {
+    if ids.is_empty() {
+        return Ok(None);
+    }
+    let records = query(store.effects(ids)).await?;
+    let pushes: Vec<&str> =
+        ids.iter().map(EventId::as_str).filter(|id| records.reference(id).is_some()).collect();
+    if pushes.is_empty() {
+        return Ok(None);
+    }
+
+    Ok(query(store.revisit(&pushes)).await?.iter().find_map(|row| {
+        let key = records.reference(row.event.id.as_str())?;
+        let payload = Json::parse(row.event.payload.as_deref()?).ok()?;
+        let Comparison::Fingerprint(fingerprint) = Comparison::fingerprint_of(&payload) else { return None };
+        (derive_key(inbox, key, &fingerprint) == idempotency_key).then(|| key.to_owned())
+    }))
 }
 
 /// The formula of `clients/tasks/README.md`, which is that of an event id that is no UUID.
