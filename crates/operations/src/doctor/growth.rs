@@ -54,10 +54,17 @@ pub(super) async fn outbox_finding(config: &Config, store: &Store, outbox: &Outb
     Some(Finding::warning("table-only-grows", subject, text, fix))
 }
 
-/// Warns of old markers among the first ones in key order.
+/// Warns of old markers among the first ones in key order, or of a purge that covers none.
 pub(super) async fn marker_finding(config: &Config, store: &Store) -> Option<Finding> {
     if !config.needs_markers() {
-        return None;
+        return config.inbox.purges_in_background.then(|| {
+            Finding::warning(
+                "markers-not-purged",
+                &config.inbox.table,
+                "background_purge deletes no marker, because this config has no consumer",
+                "in [inbox], list the names under which this service writes markers in other_names, or remove background_purge",
+            )
+        });
     }
     let retention = config.inbox.retention.unwrap_or_else(|| config.horizon.total()).saturating_add(GRACE);
     let purge = PurgeMarkers { retention, page: SAMPLED_ROWS, limit: None };

@@ -238,6 +238,8 @@ async fn markers_that_no_purge_covers_are_a_problem_while_they_grow(deployment: 
     let without_consumers =
         deployment.copy_parsed_config("relay.toml", |config| drop(config.remove("consumer")));
     run_command(PURGE, &without_consumers).assert_rejected(2, &["other_names"]);
+    let idle = doctor_finding(&without_consumers, "markers-not-purged").unwrap();
+    assert!(idle["text"].as_str().unwrap().starts_with("background_purge deletes no marker"), "{idle}");
     run_command(PURGE, &with("purge_scope = 'table'")).assert_rejected(2, &["other_names"]);
 }
 
