@@ -38,7 +38,6 @@ use consign_store::{Inbox, Intake, OrderedOutbox, Outbox, SourceTable};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::health::Health;
 use super::{Dashboard, HOME, INBOX, lock, real, store_of};
 
 /// A broker that takes longer to count a queue is unavailable. Readiness depends on the answer, so this is shorter
@@ -370,7 +369,7 @@ async fn poll_periodically(place: &str, sampler_name: &str, mut polls: Vec<Poll>
                 poll.due = Instant::now() + DELAY.min;
                 continue;
             }
-            is_available = poll.run(&dashboard.health).await;
+            is_available = poll.run(dashboard).await;
             if !is_available {
                 break;
             }
@@ -408,13 +407,13 @@ impl Poll {
     }
 
     /// Updates the gauges and schedules the next poll. Returns `false` if the server is unavailable.
-    async fn run(&mut self, health: &Health) -> bool {
+    async fn run(&mut self, dashboard: &Dashboard) -> bool {
         let started = Instant::now();
         let answer = self.query.read_gauges().await;
         if matches!(answer, Err(GaugeError::Unavailable)) {
             return false;
         }
-        let delay = if self.query.report_readiness(&answer, health) { DELAY } else { DELAY_UNREADY };
+        let delay = if self.query.report_readiness(&answer, dashboard) { DELAY } else { DELAY_UNREADY };
         // After a failed query, all its gauges become unknown.
         let numbers = answer.unwrap_or_default().into_iter().chain(std::iter::repeat(None));
         self.gauges.iter().zip(numbers).for_each(|(gauge, number)| gauge.set(number));
@@ -503,7 +502,8 @@ impl GaugeQuery {
     }
 
     /// Updates readiness from the query's result, and returns whether the affected parts are ready.
-    fn report_readiness(&self, answer: &Result<Vec<Option<f64>>, GaugeError>, health: &Health) -> bool {
+    fn report_readiness(&self, answer: &Result<Vec<Option<f64>>, GaugeError>, dashboard: &Dashboard) -> bool {
+        let health = &dashboard.health;
         match self {
             Self::OldestPending(_, outbox) => {
                 let bad_schema = matches!(answer, Err(GaugeError::BadSchema));
@@ -525,7 +525,10 @@ impl GaugeQuery {
                             Some("is inaccessible; run `consign status`")
                         }
                         [None, ..] => Some("does not exist"),
-                        [_, Some(readers), ..] if *readers < 1.0 => Some("has no consumer"),
+                        // `consign dashboard` reads no queue, so the consumer is that of another process.
+                        [_, Some(readers), ..] if *readers < 1.0 && !dashboard.only_observes => {
+                            Some("has no consumer")
+                        }
                         _ => None,
                     };
                     health.report(&queue_part(consumer.name()), problem);

@@ -95,8 +95,11 @@ struct ChartWindow {
 
 impl ChartWindow {
     fn of(visit: &Visit<'_>) -> Self {
-        let (name, length, step, _) =
-            *RANGES.iter().find(|(name, ..)| visit.field("range") == Some(*name)).unwrap_or(&RANGES[1]);
+        let requested = RANGES.iter().find(|(name, ..)| visit.field("range") == Some(*name));
+        Self::of_range(visit, *requested.unwrap_or(&RANGES[1]))
+    }
+
+    fn of_range(visit: &Visit<'_>, (name, length, step, _): ChartRange) -> Self {
         let all = lock(&visit.site.dashboard.history.slots);
         let now = all.first().map_or(0, |slot| slot.read_at.as_secs());
         let times = now.saturating_sub(length) + 1..=now;
@@ -159,6 +162,30 @@ impl ChartWindow {
             }
         };
         self.step_times().map(value).collect()
+    }
+}
+
+/// The publishes of all processes in the latest step of the history.
+#[derive(Clone, Copy)]
+pub struct LatestPublishes {
+    pub confirmed_per_second: f64,
+    pub failed_per_second: f64,
+    /// The mean time from INSERT to publish, unless nothing was published.
+    pub latency_seconds: Option<f64>,
+}
+
+impl LatestPublishes {
+    /// Returns `None` if the history cannot be read.
+    pub fn of(visit: &Visit<'_>) -> Option<Self> {
+        let [read_error, _] = lock(&visit.site.dashboard.history.errors).clone();
+        let window = ChartWindow::of_range(visit, RANGES[0]);
+        let latest = |line| window.line_values(line).pop().flatten();
+        // A process writes no sample for a step without work.
+        read_error.is_none().then(|| Self {
+            confirmed_per_second: latest(ChartLine::Rate("published")).unwrap_or(0.0),
+            failed_per_second: latest(ChartLine::Rate("publish_failed")).unwrap_or(0.0),
+            latency_seconds: latest(ChartLine::Mean("publish_millis", "publish_timed")),
+        })
     }
 }
 

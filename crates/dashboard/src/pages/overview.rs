@@ -15,10 +15,12 @@ use consign::metrics::catalog::{
     QUEUE_MESSAGES,
 };
 use consign_config::MANY_OUTBOXES;
+use consign_operations::relayed_tables::sole_inbox;
 use hyper::StatusCode;
 use maud::{Markup, html};
 use serde_json::json;
 
+use super::charts::LatestPublishes;
 use super::parts::{equivalent_command, format_duration, format_number};
 use super::visit::Visit;
 use super::{charts, flow, frame, problems, verification};
@@ -84,9 +86,26 @@ fn render_outboxes(visit: &Visit<'_>, figures: &Figures) -> Markup {
     render_card(visit, 0, words, outboxes.into_iter())
 }
 
+/// Returns the pushes of a worker, which writes the history, but no report. The history names no destination, so this
+/// needs a config with only one.
+fn find_worker_pushes(visit: &Visit<'_>, figures: &Figures) -> Option<LatestPublishes> {
+    let is_worker = sole_inbox(visit.config).is_some() && visit.config.destinations.len() == 1;
+    if is_worker && figures.sum(PUBLISHES, &[]).is_none() { LatestPublishes::of(visit) } else { None }
+}
+
 fn render_destinations(visit: &Visit<'_>, figures: &Figures) -> Markup {
+    let of_worker = find_worker_pushes(visit, figures);
     let destinations = visit.config.destinations.keys().map(|name| {
         let name = name.as_str();
+        if let Some(pushes) = of_worker {
+            let row = [
+                format_rate(pushes.confirmed_per_second),
+                format_rate(pushes.failed_per_second),
+                format_mean(None),
+            ];
+            return (name, row.map(Some));
+        }
+
         let all = figures.sum(PUBLISHES, &["*", name]);
         let confirmed = figures.sum(PUBLISHES, &["*", name, "confirmed"]);
         let failed = all.zip(confirmed).map(|(all, confirmed)| (all - confirmed).max(0.0));
@@ -128,11 +147,13 @@ fn render_consumers(visit: &Visit<'_>, figures: &Figures) -> Markup {
         (name, [applied.map(format_rate), figures.sum(QUEUE_MESSAGES, &[name]).map(format_number), latency])
     });
 
+    let of_worker = find_worker_pushes(visit, figures);
     let direct = visit.config.direct_consumers().map(|(name, destination)| {
-        let applied = figures.sum(PUBLISHES, &["*", destination.as_str(), "confirmed"]);
+        let reported = figures.sum(PUBLISHES, &["*", destination.as_str(), "confirmed"]);
+        let applied = reported.or(of_worker.map(|pushes| pushes.confirmed_per_second));
         let labels = ["*", destination.as_str()];
         let slowest_outbox = figures.list_series(EVENT_DELAY, &labels).map(|(_, mean)| mean).reduce(f64::max);
-        let latency = applied.map(|_| format_mean(slowest_outbox));
+        let latency = applied.map(|_| format_mean(slowest_outbox.or_else(|| of_worker?.latency_seconds)));
         (name, [applied.map(format_rate), flow::format_direct_backlog(visit, figures), latency])
     });
 

@@ -12,6 +12,8 @@ use consign_operations::output::config_flag::with_config_flag;
 use consign_operations::output::printable;
 use consign_operations::problems::causes::{ProblemGroup, group_by_cause};
 use consign_operations::problems::{Assessment, HealthVerdict, PROBLEMS_SHOWN, RuntimeProblem, Subject};
+use consign_operations::reconcile::repair::is_repaired_since_last_run;
+use consign_store::Database;
 use maud::{Markup, html};
 use tokio::time::{Instant, timeout};
 
@@ -37,6 +39,8 @@ pub struct ProblemSample {
     is_running: bool,
     /// The time at which the next sample is due, and the last one.
     last: Option<(Instant, Arc<Assessment>)>,
+    /// The checks whose discrepancies were counted before a repair.
+    repaired: Vec<String>,
 }
 
 impl ProblemSample {
@@ -63,16 +67,41 @@ pub async fn refresh(visit: &Visit<'_>) {
     let shared = Arc::clone(&visit.site.problems);
     let sampling = tokio::spawn(async move {
         let started = Instant::now();
+        let mut repaired = Vec::new();
         let assessment = match deployment.store().await {
-            Ok(store) => Assessment::read(&deployment.config, store).await,
+            Ok(store) => {
+                let assessment = Assessment::read(&deployment.config, store).await;
+                repaired = find_repaired(&store.home, &assessment).await;
+                assessment
+            }
             Err(error) => Assessment::failed(&error),
         };
         let due = Instant::now() + (started.elapsed() * DELAY_FACTOR).clamp(DELAY_MIN, DELAY_MAX);
-        *lock(&shared) = ProblemSample { is_running: false, last: Some((due, Arc::new(assessment))) };
+        *lock(&shared) =
+            ProblemSample { is_running: false, last: Some((due, Arc::new(assessment))), repaired };
     });
     if lock(&visit.site.problems).current().is_none() {
         let _ = timeout(WAIT_MAX, sampling).await;
     }
+}
+
+/// Returns the check whose discrepancies the problem counts.
+fn counted_check(problem: &RuntimeProblem) -> Option<&String> {
+    let Subject::Check(check) = &problem.subject else { return None };
+    (problem.code == "check-discrepancies").then_some(check)
+}
+
+/// If the audit log cannot be read, a check keeps its count.
+async fn find_repaired(home: &Database, assessment: &Assessment) -> Vec<String> {
+    let mut repaired = Vec::new();
+    for problem in &assessment.problems {
+        if let Some(check) = counted_check(problem)
+            && is_repaired_since_last_run(home, check).await == Ok(true)
+        {
+            repaired.push(check.clone());
+        }
+    }
+    repaired
 }
 
 /// Renders the verdict or the problems of the current sample.
@@ -118,18 +147,32 @@ pub fn render(visit: &Visit<'_>, group: &ProblemGroup<'_>, place: Option<usize>)
     let (page, english, chinese) =
         summary_of(problem.code).unwrap_or((HelpPage::Doctor, &problem.text, &problem.text));
     let level = if group.severity() == Severity::Error { Level::Bad } else { Level::Warning };
+    let is_repaired =
+        counted_check(problem).is_some_and(|check| lock(&visit.site.problems).repaired.contains(check));
+    // This cause is no server's error, but says in English what the sentence says.
+    let is_cause_folded = problem.code == "events-without-route" && visit.say(false, true);
+    let cause = html! { @if let Some(error) = problem.reported_error() { span.cause.quiet { (value("cause", error)) } } };
 
     html! {
         div.notice.problem {
             (level.mark(html! {
                 strong { (text(name)) } " "
-                @if let Some(count) = problem.count { span.step { (value("count", &format_number(real(count)))) } }
-                (text(visit.say(english, chinese))) " " (render_link(visit, page, problem))
+                @if is_repaired {
+                    (value("repaired", visit.say(
+                        "A repair has run since the last check. Run the check again to see what remains.",
+                        "上次对账之后执行过修复，请重新对账以查看剩余的差异。",
+                    )))
+                } @else {
+                    @if let Some(count) = problem.count { span.step { (value("count", &format_number(real(count)))) } }
+                    (text(visit.say(english, chinese)))
+                }
+                " " (render_link(visit, page, problem))
             }))
-            @if let Some(error) = problem.reported_error() { span.cause.quiet { (value("cause", error)) } }
+            @if !is_cause_folded { (cause) }
             details.quiet {
                 summary { (visit.say("Details and commands", "详情与命令（英文）")) }
                 span.cause { (value("text", &with_config_flag(&format!("{name} · {}", problem.text)))) }
+                @if is_cause_folded { (cause) }
                 @if let Some(fix) = &problem.fix { span.cause { (prose(fix)) } }
                 @if let Some(command) = &problem.command { span.cause { code { (value("command", &with_config_flag(command))) } } }
                 @for (number, symptom) in group.symptoms.iter().enumerate() {

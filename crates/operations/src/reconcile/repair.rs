@@ -16,6 +16,10 @@ use consign_config::parts::Store;
 use consign_config::reconcile::{DeclaredCheck, Source};
 use consign_core::event::EventId;
 use consign_core::finding::counted;
+use consign_core::ports::StoreError;
+use consign_core::value::Timestamp;
+use consign_store::Database;
+use consign_store::operators::local_time::local_time;
 use consign_store::reconcile::Counts;
 use consign_store::record::Audit;
 use consign_store::walk::{LackingEvent, Position};
@@ -43,6 +47,8 @@ const KEYS_PER_DISCREPANCY_MIN: u64 = 100;
 const SMALL_LOSS_MAX: u64 = 100;
 /// The page size of the scans before a repair.
 pub(super) const SCAN_ROWS: u32 = 500;
+/// The number of the newest audit entries among which [`is_repaired_since_last_run`] looks.
+const AUDIT_ROWS: u32 = 200;
 
 /// A planned repair of one discrepancy.
 #[derive(Clone)]
@@ -101,7 +107,29 @@ fn groups<'r>(plan: &[Repair<'r>]) -> Vec<LostGroup<'r>> {
 
 fn audit_of(check: &str, audit: &Audit) -> Audit {
     let note = audit.detail.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
-    Audit { detail: Some(format!("repair of {check}{note}")), ..audit.clone() }
+    Audit { detail: Some(audit_label(check) + &note), ..audit.clone() }
+}
+
+fn audit_label(check: &str) -> String {
+    format!("repair of {check}")
+}
+
+/// Returns whether the audit log shows a repair after the check's last run, whose counts are then outdated.
+pub async fn is_repaired_since_last_run(home: &Database, check: &str) -> Result<bool, StoreError> {
+    let run = home.runs(check, 1).await?.pop();
+    let Some(finished) = run.and_then(|run| Timestamp::parse_stored(&run.finished_at)) else {
+        return Ok(false);
+    };
+    // The log has the database's local time, in a format that compares as text.
+    let finished = local_time(home, finished).await?;
+
+    let label = audit_label(check);
+    let entries = home.audit(i64::MAX, None, AUDIT_ROWS).await?;
+    let mut notes = entries
+        .iter()
+        .filter(|entry| entry.at >= finished)
+        .filter_map(|entry| entry.by.detail.as_deref()?.strip_prefix(&label));
+    Ok(notes.any(|note| note.is_empty() || note.starts_with(':')))
 }
 
 /// Returns why the plan needs `--force`, if a check has implausibly many discrepancies.

@@ -279,6 +279,21 @@ async fn a_deleted_queue_is_exported_as_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ (--full)"]
+async fn a_separate_dashboard_is_ready_while_no_consumer_runs() {
+    let External { deployment, .. } = &External::set_up("delivery_limit = -1").await;
+    deployment.run("CREATE TABLE seen (id TEXT)").await;
+    let statement = "key = '{event_id}'\n[[consumer.statement]]\nsql = 'INSERT INTO seen VALUES (:event_id)'";
+    deployment.replace_in_config("external = true", statement);
+    set_up(&deployment.config);
+
+    let dashboard = Child::monitored("dashboard", &deployment.config, &[]);
+
+    dashboard.until_metric("consign_queue_consumers", "points", |readers| readers == 0).await;
+    Client::of(&dashboard).await.until("/readyz", "ready\n").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
 async fn a_deleted_queue_is_one_problem() {
     let External { deployment, queue, .. } = &External::set_up("delivery_limit = -1").await;

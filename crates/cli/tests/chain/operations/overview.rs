@@ -1,7 +1,10 @@
 //! The dashboard's overview: history, the causes of alerts, and the depth of other queues.
 
+use super::push_policy::deploy;
+use super::pushes::Handler;
 use crate::harness::child::{DEBUG_LOG, drain};
-use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
+use crate::harness::events::numbers_table;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::metrics::LISTEN;
 use crate::web::Client;
 
@@ -22,6 +25,44 @@ async fn a_chinese_problem_has_a_link_and_the_error_and_its_payload_is_indented(
     assert_contains(shown, &["<a href=\"/dead\">查看死信</a>", "too large"]);
     assert!(!shown.contains("consign ") && folded.contains("consign dead list"), "{card}");
     assert_contains(&event, &["{\n  \"z\": 1.10,\n  \"a\": 2\n}", PAYLOAD]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs SQLite (--full)"]
+async fn the_english_cause_of_an_event_without_a_route_is_folded_on_the_chinese_page() {
+    const CAUSE: &str = "no route matches event type";
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.replace_in_config("event_type = \"*\"", "event_type = 'OrderPaid'");
+    deployment.insert_event("e-1", "OrderShipped", "{}").await;
+    let program = Child::monitored("run", &deployment.config, &[]);
+    let client = Client::of(&program).await;
+
+    for (language, is_shown) in [("en", true), ("zh", false)] {
+        let overview = client.until(&format!("/?language={language}"), CAUSE).await;
+
+        let card = overview.split("notice problem").find(|card| card.contains(CAUSE)).unwrap();
+        assert_eq!(card.split_once("<details").unwrap().0.contains(CAUSE), is_shown, "{card}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs SQLite (--full)"]
+async fn the_cards_of_a_worker_have_the_rates_of_its_history() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    deploy(&deployment, &Handler::start().await, "", "");
+    // 42 pushes a second, from a minute ago until the test has ended.
+    deployment
+        .run(&format!(
+            "{} INSERT INTO consign_history SELECT 10000000, began % 3600000000, began, 420, 0, 0, 0, 420, 0, 0, 0, 0, NULL, NULL
+             FROM (SELECT (unixepoch() / 10 - 6 + n) * 10000000 AS began FROM numbers)",
+            numbers_table(60)
+        ))
+        .await;
+
+    let dashboard = Child::monitored("dashboard", &deployment.config, &[]);
+
+    let live = Client::of(&dashboard).await.until("/live", r#""figure 1 app 0":"42""#).await;
+    assert_contains(&live, &[r#""figure 1 app 1":"0""#, r#""figure 2 app 0":"42""#]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,6 +6,7 @@ use crate::harness::command::{run_command, set_up};
 use crate::harness::config::catch_all_config;
 use crate::harness::rabbitmq::{RabbitMqClient, connect};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
+use crate::web::Client;
 
 super::on_both! { an_event_with_a_marker_under_an_earlier_key_is_held_back }
 super::on_sqlite! { an_overtaken_event_is_held_back_and_the_newest_are_sent_in_order }
@@ -68,6 +69,23 @@ async fn a_replay_that_reaches_another_queue_needs_a_confirmation() {
     assert_eq!(repair(&deployment, "--yes --allow other-readers"), ["order:2:paid done -"]);
     deliver(&deployment, 3).await;
     assert_eq!(deployment.points(7).await, 30);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL (--full)"]
+async fn the_overview_drops_a_count_that_precedes_a_repair() {
+    let deployment = Deployment::on_postgres_and_embedded().await;
+    lose(&deployment, 3, "event_id = 'e-2'").await;
+    let dashboard = Child::monitored("dashboard", &deployment.config, &[]);
+    let client = Client::of(&dashboard).await;
+
+    assert_eq!(repair(&deployment, "--yes --allow other-readers --note T-1"), ["order:2:paid done -"]);
+
+    let overview = client.until("/", "A repair has run since the last check").await;
+    assert!(!overview.contains("check-discrepancies points-award count"), "{overview}");
+    deployment.run("UPDATE outbox_event SET status = 'SENT'; DELETE FROM consumed_operation").await;
+    reconcile(&deployment, "", 3);
+    client.until("/", "The last check has found discrepancies").await;
 }
 
 async fn an_event_with_a_marker_under_an_earlier_key_is_held_back(deployment: Deployment) {
