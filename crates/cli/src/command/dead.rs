@@ -182,7 +182,7 @@ async fn list(config: &Config, filters: &Filters, limit: u32, form: Form) -> any
         let tables: Vec<String> =
             letters.into_iter().chain(queue::table(&queues)).map(|it| it.to_string()).collect();
         if tables.is_empty() && is_complete {
-            eprintln!("no unresolved dead letters");
+            eprintln!("no unresolved dead letters{}", if notes.is_empty() { "" } else { " in the database" });
         }
         output::print(tables.join("\n"))?;
     }

@@ -34,6 +34,7 @@ mod reconcile_repair;
 mod reconcile_values;
 mod replay;
 mod reused_keys;
+mod routed_dead_letters;
 mod search;
 mod sign_in;
 mod stalled;

@@ -6,14 +6,14 @@
 
 use std::collections::BTreeMap;
 
-use consign::metrics::catalog::DEAD_QUEUE_MESSAGES;
+use consign::metrics::catalog::{DEAD_QUEUE_MESSAGES, OTHER_QUEUE_MESSAGES};
 use consign_config::parts::missing_schema;
 use consign_config::parts::store::for_each_outbox;
-use consign_config::{Config, OutboxConfig};
+use consign_config::{Config, ConsumerConfig, OutboxConfig};
 use consign_core::failure::FailureReason;
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
-use consign_operations::dead::{Letter, LetterId, Verb, find, notes_on_queues};
+use consign_operations::dead::{Letter, LetterId, Verb, dead_letter_queues, find, notes_on_queues};
 use consign_operations::dead_topic::DeadTopic;
 use consign_operations::dry_run::{Outcome, try_message};
 use consign_operations::external::DeadQueue;
@@ -142,26 +142,43 @@ fn render_list_command(visit: &Visit<'_>) -> Markup {
     equivalent_command(visit, &words)
 }
 
-/// Returns a notice for each consumer whose dead-letter queue has messages.
+/// Returns a notice for each queue of a broker that has dead letters of a consumer.
 fn render_queue_notices(visit: &Visit<'_>) -> Vec<Markup> {
     let figures = visit.site.dashboard.board.figures();
-    let notices = visit.config.consumers.iter().filter_map(|declared| {
+    let mut notices = Vec::new();
+    for declared in &visit.config.consumers {
         let consumer = declared.consumer.name();
-        let count =
-            format_number(figures.sum(DEAD_QUEUE_MESSAGES, &[consumer]).filter(|count| *count > 0.0)?);
-        let (queue, remedy) = match DeadQueue::of(visit.config, declared) {
-            Some(queue) => (queue.name.to_owned(), queue.requeue_command()),
-            None => {
-                DeadTopic::of(visit.config, declared).map(|topic| (topic.name.clone(), topic.advice()))?
-            }
+        let mut add = |queue: &str, count: Option<f64>, remedy: &str| {
+            let Some(count) = count.filter(|count| *count > 0.0).map(format_number) else { return };
+            let line = visit.say(
+                format!("{consumer} · dead letters in queue {queue}: {count} · {remedy}"),
+                format!("{consumer} · 队列 {queue} 中的死信：{count} · {remedy}"),
+            );
+            notices.push(Level::Bad.notice(prose(line.as_str())));
         };
-        let line = visit.say(
-            format!("{consumer} · dead letters in queue {queue}: {count} · {remedy}"),
-            format!("{consumer} · 队列 {queue} 中的死信：{count} · {remedy}"),
-        );
-        Some(Level::Bad.notice(prose(line.as_str())))
-    });
-    notices.collect()
+
+        let of_broker = find_dead_queue(visit.config, declared);
+        if let Some((queue, remedy)) = &of_broker {
+            add(queue, figures.sum(DEAD_QUEUE_MESSAGES, &[consumer]), remedy);
+        }
+
+        let Some(route) = &declared.dead_letter else { continue };
+        let mut routed = dead_letter_queues(visit.config, declared);
+        routed.retain(|queue| of_broker.as_ref().is_none_or(|(counted, _)| counted != queue));
+        let remedy = visit.say("read them with the broker's tools", "请用消息中间件的工具查看");
+        for queue in &routed {
+            add(queue, figures.sum(OTHER_QUEUE_MESSAGES, &[route.destination.as_str(), queue]), remedy);
+        }
+    }
+    notices
+}
+
+/// Returns the queue or topic to which the broker itself moves a consumer's dead letters, and the remedy for them.
+fn find_dead_queue(config: &Config, consumer: &ConsumerConfig) -> Option<(String, String)> {
+    match DeadQueue::of(config, consumer) {
+        Some(queue) => Some((queue.name.to_owned(), queue.requeue_command())),
+        None => DeadTopic::of(config, consumer).map(|topic| (topic.name.clone(), topic.advice())),
+    }
 }
 
 /// Reads a page of DEAD events from each outbox. Of several outboxes, one that cannot be read gets a note.
