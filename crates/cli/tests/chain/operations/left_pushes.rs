@@ -1,16 +1,20 @@
 //! A consumer that no longer has `push_to`, while some of its pushes have not succeeded.
 
-use consign_testkit::waiting::wait_until;
+use consign_testkit::waiting::{wait_for, wait_until};
+use sqlx::{Postgres, Transaction};
 
 use super::pushes::{Handler, SENT_PUSHES, pushing};
 use crate::harness::child::drain;
 use crate::harness::command::{doctor_finding, run_command, run_trace};
+use crate::harness::events::numbers_table;
 use crate::harness::{Child, Database, Deployment, WAIT_LIMIT};
 
 const PUSHES: &str = "SELECT COUNT(*) FROM outbox_event WHERE destination = 'billing'";
 const MARKED: &str = "SELECT COUNT(*) FROM consumed_operation WHERE consumer_name = 'billing'";
 const CONFIRM: [&str; 3] = ["confirm", "--consumer", "billing"];
 const CONFIRM_UNAPPLIED: [&str; 4] = ["confirm", "--consumer", "billing", "--unapplied"];
+const LOCK: &str = "LOCK TABLE outbox_event";
+const WAITING: &str = "FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
 const STATEMENT: &str =
     "key = '{event_id}'\ncompare = []\nstatement = [{ sql = 'INSERT INTO invoice VALUES (:event_id)' }]";
 
@@ -137,4 +141,58 @@ async fn a_consumer_that_had_push_to_waits_for_a_locked_outbox() {
     program.until_logged(WAIT_LIMIT, "trying again before the start").await;
     lock.rollback().await.unwrap();
     program.until_logged(WAIT_LIMIT, "no longer has push_to").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL (--full)"]
+async fn the_search_continues_from_its_position_after_a_timeout() {
+    const FAILED: &str = "trying again before the start";
+    let deployment = after_failed_pushes(Database::Postgres, STATEMENT).await;
+    deployment
+        .run(&format!(
+            "CREATE TABLE invoice (event_id TEXT); {}
+             INSERT INTO outbox_event (event_id, event_type, payload, available_at)
+             SELECT 'old-' || n, 'Billed', '{{}}', {{long_ago}} FROM numbers",
+            numbers_table(6000)
+        ))
+        .await;
+    let mut lock = deployment.postgres().hold(LOCK).await;
+    let program = Child::start("consume", &deployment.config, &[]);
+
+    // Each page of the search begins with a statement that has an OFFSET.
+    let is_second_page =
+        |statement: &str| statement.contains("OFFSET") && statement.contains("\"event_id\") > (");
+    while !is_second_page(&blocked_statement(&deployment).await) {
+        lock = let_one_statement_pass(&deployment, lock).await;
+    }
+    let failures = program.log().matches(FAILED).count();
+    wait_until("the search times out", async || program.log().matches(FAILED).count() > failures).await;
+
+    let mut statement = blocked_statement(&deployment).await;
+    while !statement.contains("OFFSET") {
+        lock = let_one_statement_pass(&deployment, lock).await;
+        statement = blocked_statement(&deployment).await;
+    }
+    assert!(is_second_page(&statement), "the search has begun anew: {statement}");
+    lock.rollback().await.unwrap();
+    program.until_logged(WAIT_LIMIT, "no longer has push_to").await;
+}
+
+/// Returns the latest statement of consign that waits for a lock.
+async fn blocked_statement(deployment: &Deployment) -> String {
+    let select = format!("SELECT query {WAITING} AND query <> '{LOCK}' ORDER BY query_start DESC");
+    wait_for("a statement waits for the table", async || deployment.lines(&select).await.into_iter().next())
+        .await
+}
+
+/// Queues a second lock behind the blocked statement, releases the first, and returns the second.
+async fn let_one_statement_pass(
+    deployment: &Deployment,
+    lock: Transaction<'static, Postgres>,
+) -> Transaction<'static, Postgres> {
+    let release = async {
+        deployment.until(WAIT_LIMIT, &format!("SELECT COUNT(*) {WAITING} AND query = '{LOCK}'"), 1).await;
+        lock.rollback().await.unwrap();
+    };
+    tokio::join!(deployment.postgres().hold(LOCK), release).0
 }
