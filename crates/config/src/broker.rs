@@ -188,7 +188,7 @@ fn aws_receiver<'a>(key: &str, declared: impl Iterator<Item = Option<&'a str>>) 
     if is_fifo(key) || key.contains('{') && declared.flatten().any(is_fifo) {
         Receiver::FifoBroker
     } else {
-        Receiver::UnorderedBroker
+        Receiver::Unordered
     }
 }
 

@@ -10,6 +10,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_core::consumer::{ConsumerOrder, OrderScope};
+use consign_core::declared::DeclaredRule;
 use consign_core::declared::{DeclaredConsumer, Handling};
 use consign_core::route::{DestinationName, Route};
 
@@ -72,8 +74,10 @@ pub struct ConsumerConfig {
     pub dead_letter: Option<Route>,
     /// Maximum number of parked deliveries.
     pub parked_max: u32,
-    /// Whether the consumer has `ordered = true`.
-    pub is_ordered: bool,
+    /// The order that the consumer keeps, which follows from `ordered` and its guard.
+    pub order: ConsumerOrder,
+    /// Whether only one process may read the queue, if its broker would spread an aggregate over several.
+    pub reads_alone: bool,
     /// Whether `push_to` is a URL, and not the name of a destination.
     pub pushes_to_url: bool,
     pub records: applied::ConsumerRecords,
@@ -166,7 +170,11 @@ fn consumer(
     let records = applied::read_records(checker, key, &raw, context.databases);
     let handling = handling::handling(checker, key, &mut raw, context);
     let compares_content = handling::default_comparison(&mut raw, &handling);
-    let is_ordered = raw.ordered;
+    let scope = match raw.ordered {
+        None => OrderScope::Aggregates,
+        Some(true) => OrderScope::Keys,
+        Some(false) => OrderScope::Nothing,
+    };
     let events = std::mem::take(&mut raw.events);
     let source = source::source(checker, key, &mut raw, context);
     let dead_letter = raw.dead_letter.take().and_then(|raw| dead_letter(checker, key, raw, context));
@@ -206,6 +214,8 @@ fn consumer(
     let guard = raw.guard.take().and_then(|raw| guard::guard(checker, &format!("{key}.guard"), raw));
     let gap_wait = guard.as_ref().and_then(|(_, wait)| *wait);
     let guard = guard.map(|(guard, _)| guard);
+    let skips_late_messages =
+        guard.as_ref().is_some_and(|it| matches!(it.rule, DeclaredRule::ApplyIfNewer(_)));
     let external = raw.external;
     let declared = declared::declared(checker, key, name, raw, guard, context.inbox);
     let declared =
@@ -231,7 +241,7 @@ fn consumer(
     }
 
     Some(ConsumerConfig {
-        consumer: Arc::new(declared?.with_handling(handling).with_ordered_pushes(is_ordered)),
+        consumer: Arc::new(declared?.with_handling(handling).with_ordered_pushes(scope == OrderScope::Keys)),
         schema,
         source,
         queue,
@@ -248,7 +258,8 @@ fn consumer(
         retry_delay,
         dead_letter,
         parked_max,
-        is_ordered,
+        order: ConsumerOrder { scope, skips_late_messages },
+        reads_alone: false,
         pushes_to_url,
         records,
     })

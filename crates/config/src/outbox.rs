@@ -7,6 +7,7 @@ use consign::service::assembly::RelayOptions;
 use consign_store::SourceTable;
 use consign_store::ids::{IdSettings, UuidBytes};
 use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
+use consign_store::outbox::ordered::receivers::Receivers;
 use consign_store::retention::OnSent;
 
 use crate::checker::{Checker, Named};
@@ -71,6 +72,8 @@ pub struct OutboxConfig {
     /// The table of `[outbox.source]` or `[outbox.append_only]`. Its failed events go to `table`, which is then its
     /// retry table.
     pub append_only: Option<SourceTable>,
+    /// Which events of an aggregate wait for each other. It follows from the routes and the mode.
+    pub receivers: Receivers,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,6 +150,7 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
     let source_table = source::read_table(checker, key, raw.source, raw.append_only, &ids);
     OutboxConfig {
         append_only: source_table,
+        receivers: Receivers::default(),
         name: raw.name,
         database: database(checker, key, raw.url, raw.password_file, raw.aws_iam_region, store),
         table: raw.table,

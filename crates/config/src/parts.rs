@@ -100,6 +100,8 @@ impl Broker {
             prefetch: consumer.prefetch.try_into()?,
             held_bytes: consumer.held_bytes,
             format: consumer.consumer.format().clone(),
+            order: consumer.order.clone(),
+            reads_alone: consumer.reads_alone,
         })
     }
 

@@ -55,7 +55,7 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
     if let Some(store) = &store {
         checker.use_dialect_of(&store.database);
     }
-    let (outboxes, inbox) = read_tables(checker, &mut raw, store.as_ref());
+    let (mut outboxes, inbox) = read_tables(checker, &mut raw, store.as_ref());
 
     let mode = mode::read_mode(checker, &raw, store.as_ref(), &outboxes);
     written.record_mode(mode);
@@ -83,8 +83,13 @@ pub fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Config> {
     };
     check_route_keys(checker, &raw, &destinations, &relay.settings);
     let routes = read_routes(checker, &mut raw, &policies, &context);
-    let consumers = consumer::consumers(checker, raw.consumer, &context);
-    order::prefer_single_active(checker, &relay, &consumers, &mut destinations);
+    let mut consumers = consumer::consumers(checker, raw.consumer, &context);
+    order::limit_readers(checker, &relay, &mut consumers, &mut destinations);
+    let routes =
+        mode.apply_to(routes, order::third_parties(checker, &destinations, &consumers, &direct_consumers));
+    for outbox in &mut outboxes {
+        outbox.receivers = consign_store::outbox::ordered::receivers::Receivers::of(&routes);
+    }
 
     let retries = broker_retries(&routes, &policies, &destinations);
     let horizon = Horizon::of(&relay.settings, retries, transaction.as_ref(), &inbox, &consumers);

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use consign::service::assembly::ModeChoice;
+use consign::service::assembly::{ModeChoice, ModeOrigin};
 use serde_json::Value;
 
 use crate::broker::RawBroker;
@@ -109,6 +109,9 @@ impl Written {
     /// Records the mode in effect, so that a reload notices a change of the default.
     pub(crate) fn record_mode(&mut self, mode: Mode) {
         self.values.insert("relay.mode".into(), Value::from(mode.word()).to_string());
+        if mode.origin == ModeOrigin::DefaultForCalls {
+            self.values.insert("relay.on_dead".into(), "the default for HTTP calls".into());
+        }
         self.has_leader |= mode.choice == ModeChoice::Exclusive;
     }
 

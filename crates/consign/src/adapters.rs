@@ -26,10 +26,10 @@ use consign_core::ports::{
 };
 use futures_util::future::BoxFuture;
 
-use crate::consumer::SharedSource;
-
 mod broker;
 mod queues;
+#[cfg(feature = "rabbitmq")]
+mod sole_reader;
 
 pub use broker::{AnyBroker, OpenError};
 pub use queues::{Consuming, Reader, Start, consume};
@@ -167,8 +167,6 @@ pub enum AnySource {
     /// A queue in a SQLite file.
     #[cfg(feature = "embedded")]
     Embedded(Box<EmbeddedSource>),
-    /// One consumer's share of a queue that several consumers read.
-    Shared(SharedSource<AnyReceipt>),
     /// Any other source.
     Custom(CustomSource),
 }
@@ -201,27 +199,27 @@ impl Source for AnySource {
     type Receipt = AnyReceipt;
 
     async fn next(&mut self) -> Option<Delivery<AnyReceipt>> {
-        on_each!(self, source => source.next().await.map(with_any_receipt), [Self::Shared(source)] => source.next().await)
+        on_each!(self, source => source.next().await.map(with_any_receipt))
     }
 
     fn holds_up_others(&self) -> bool {
-        on_each!(self, source => source.holds_up_others(), [Self::Shared(source)] => source.holds_up_others())
+        on_each!(self, source => source.holds_up_others())
     }
 
     fn failure(&self) -> Option<SourceFailure> {
-        on_each!(self, source => source.failure(), [Self::Shared(source)] => source.failure())
+        on_each!(self, source => source.failure())
     }
 
     fn lost_ranges(&self) -> Option<Arc<AtomicU64>> {
-        on_each!(self, source => source.lost_ranges(), [Self::Shared(source)] => source.lost_ranges())
+        on_each!(self, source => source.lost_ranges())
     }
 
     async fn stop(&mut self) {
-        on_each!(self, source => source.stop().await, [Self::Shared(source)] => source.stop().await);
+        on_each!(self, source => source.stop().await);
     }
 
     async fn close(self) {
-        on_each!(self, source => source.close().await, [Self::Shared(source)] => source.close().await);
+        on_each!(self, source => source.close().await);
     }
 }
 

@@ -21,7 +21,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use consign_core::consumer::pacing::PARKED_MAX;
-use consign_core::consumer::{AnyReceipt, Batch, Bounds, Report, Wait, Worker, WorkerQueues};
+use consign_core::consumer::{AnyReceipt, Batch, Bounds, ConsumerOrder, Report, Wait, Worker, WorkerQueues};
 pub use consign_core::consumer::{ConflictPolicy, ConsumerSettings, ConsumerTotals, DeadLetters};
 use consign_core::declared::{DeclaredChange, DeclaredConsumer};
 use consign_core::delivery::{Delivery, Message};
@@ -40,19 +40,23 @@ use crate::clock::ProcessClock;
 use crate::metrics::spans::BEGUN;
 use crate::shutdown::{Shutdown, ShutdownTrigger};
 
+mod followers;
 mod parked;
 mod process;
 pub(crate) mod progress;
 mod shared;
+mod shared_receipt;
 mod unordered;
 
-use parked::{ParkedSource, Wake};
+use parked::ParkedSource;
+pub(crate) use parked::QueueConsumers;
 use process::ProcessContext;
 pub use shared::UnhandledPolicy;
 #[doc(hidden)]
 pub use {
     progress::Progress,
     shared::{SharedQueue, SharedSource},
+    shared_receipt::SharedReceipt,
     unordered::warn_if_unordered,
 };
 
@@ -147,6 +151,15 @@ pub struct ConsumerEnd {
     pub halted: Option<String>,
 }
 
+/// How a consumer's messages wait in its database.
+#[derive(Clone, Debug)]
+pub(crate) struct WaitingRules {
+    /// The number of parked messages at which a run of data errors slows the fetching.
+    pub(crate) parked_max: u32,
+    pub(crate) order: ConsumerOrder,
+    pub(crate) queue: QueueConsumers,
+}
+
 /// A consumer and its dependencies, ready to [`run`](Self::run) on one source.
 #[doc(hidden)]
 pub struct ConsumerRuntime<S, C, D, F> {
@@ -175,17 +188,20 @@ where
 {
     /// Consumes until `shutdown` is requested, then finishes and acknowledges the deliveries in progress.
     pub async fn run<Q: Source>(self, source: Q, shutdown: Shutdown) -> ConsumerEnd {
-        self.run_with_parked_max(source, PARKED_MAX, shutdown).await
+        let queue = QueueConsumers::new(vec![self.consumer.name().to_owned()]);
+        let waiting = WaitingRules { parked_max: PARKED_MAX, order: ConsumerOrder::default(), queue };
+        self.run_with(source, waiting, shutdown).await
     }
 
-    /// Like [`run`](Self::run). At `parked_max` parked messages, a run of data errors slows the fetching.
-    pub(crate) async fn run_with_parked_max<Q: Source>(
+    /// Like [`run`](Self::run), with other rules than the defaults.
+    pub(crate) async fn run_with<Q: Source>(
         self,
         source: Q,
-        parked_max: u32,
+        waiting: WaitingRules,
         shutdown: Shutdown,
     ) -> ConsumerEnd {
-        let wake = Arc::<Wake>::default();
+        let WaitingRules { parked_max, order, queue } = waiting;
+        let wake = queue.wake_of(self.consumer.name());
         // Retry the messages whose failure may have been systemic: this process may have the fix.
         wake.retry_held();
 
@@ -230,12 +246,14 @@ where
         let settings = self.settings;
         let filter = self.filter;
         let worker = Worker::new(name, self.inbox, self.dead_letters, filter, settings, process)
-            .with_parked_max(parked_max);
+            .with_parked_max(parked_max)
+            .with_order(order, queue.names.clone());
 
         let running = ConsumerLoop {
             worker: Arc::new(worker),
             consumer: self.consumer,
             store,
+            queue,
             lanes,
             tasks: FuturesUnordered::new(),
             totals: ConsumerTotals::default(),
@@ -266,7 +284,7 @@ type Lanes<Q, S, H> = WorkerQueues<AnyReceipt<<Q as Source>::Receipt, S>, H>;
 
 /// The result of a worker task.
 struct WorkerResult {
-    /// `None` for a message that could not be parsed.
+    /// `None` for a message that could not be parsed, and has no aggregate.
     lane: Option<usize>,
     /// How many of its deliveries came from the parked messages.
     retry_count: usize,
@@ -279,6 +297,7 @@ struct ConsumerLoop<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F
     worker: Arc<Worker<S, D, F, ProcessContext>>,
     consumer: Arc<C>,
     store: Arc<S>,
+    queue: QueueConsumers,
     lanes: Lanes<Q, S, C::Handler>,
     /// Spawned tasks, so that no transaction is cancelled before its COMMIT or ROLLBACK.
     tasks: FuturesUnordered<JoinHandle<WorkerResult>>,
@@ -376,8 +395,8 @@ where
         }
 
         // Return unstarted deliveries only now: a burst of returns would delay the last acknowledgement.
-        for unit in unstarted {
-            self.worker.return_unprocessed(unit.delivery).await;
+        for delivery in unstarted {
+            self.worker.return_unprocessed(delivery).await;
         }
         for (delivery, until) in parked.into_unprocessed().await {
             let (delivery, _) =
@@ -429,11 +448,9 @@ where
         let worker = Arc::clone(&self.worker);
         self.tasks.push(tokio::spawn(async move {
             let lane = batch.lane;
-            let retry_count = batch
-                .units
-                .iter()
-                .filter(|unit| matches!(unit.delivery.receipt, AnyReceipt::Parked(_)))
-                .count();
+            let deliveries = batch.units.iter().map(|unit| &unit.delivery);
+            let deliveries = deliveries.chain(batch.invalid.iter().map(|(delivery, _)| delivery));
+            let retry_count = deliveries.filter(|it| matches!(it.receipt, AnyReceipt::Parked(_))).count();
             let begun = Instant::now();
             let report = BEGUN.scope(begun.into_std(), worker.process(batch)).await;
             WorkerResult { lane: Some(lane), retry_count, report, took: begun.elapsed() }
@@ -467,6 +484,9 @@ where
             Ok((operation, handler)) => {
                 self.lanes.accept(Unit { delivery, operation, handler }, wait);
             }
+            Err(reason) if self.worker.order.aggregate(None, message).is_some() => {
+                self.lanes.accept_invalid(delivery, reason);
+            }
             Err(reason) => {
                 self.worker.surroundings.progress.record_start();
                 let worker = Arc::clone(&self.worker);
@@ -489,6 +509,7 @@ where
         let WorkerResult { lane, retry_count, report, took } = finished.expect("a consumer worker panicked");
         self.retry_count -= retry_count;
         self.totals += report.totals;
+        self.queue.wake_followers(&report.freed);
         let ConsumerTotals { applied, duplicates, conflicts, stale, dead, .. } = report.totals;
         let completed = applied + duplicates + conflicts + stale + dead > 0;
         self.worker.surroundings.progress.record_end(completed, !self.tasks.is_empty());

@@ -26,6 +26,7 @@ use consign_core::relay::cooperation::reach::yield_to_wider_reach;
 use consign_core::relay::{Command, Input, Relay};
 use consign_failpoint as failpoint;
 use consign_store::Outbox;
+use consign_store::outbox::ordered::receivers::Receivers;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use tokio::sync::{Notify, mpsc};
@@ -92,7 +93,7 @@ where
     pub async fn run(self, shutdown: Shutdown) -> Totals {
         // A closed channel means that nothing is ever paused.
         let (_, pauses) = mpsc::channel(1);
-        self.drive(shutdown, pauses, &Notify::new(), Recalls::default(), None).await
+        self.drive(shutdown, pauses, &Notify::new(), Recalls::default(), None, None).await
     }
 
     /// Like [`run`](Self::run), but obeys the `pauses` of the database of `table`, which is the table of
@@ -111,13 +112,19 @@ where
         let postponed_after_resume = Notify::new();
         let names = self.destinations.keys().cloned().collect();
         let recalls = Recalls::new(&table, self.settings.order);
-        let following =
-            pausing::follow(pauses, table, names, self.settings.order, sender, &postponed_after_resume);
+        let following = pausing::follow(
+            pauses,
+            table.clone(),
+            names,
+            self.settings.order,
+            sender,
+            &postponed_after_resume,
+        );
         // `select!` would poll `following` whenever the busy relay loop wakes. `FuturesUnordered` polls it only
         // when its own waker has fired.
         let mut following = FuturesUnordered::from_iter([following]);
         tokio::select! {
-            totals = self.drive(shutdown, changes, &postponed_after_resume, recalls, lease) => totals,
+            totals = self.drive(shutdown, changes, &postponed_after_resume, recalls, lease, Some(&table)) => totals,
             _ = following.next() => unreachable!("pauses are followed for as long as the relay runs"),
         }
     }
@@ -133,7 +140,13 @@ where
         postponed_after_resume: &Notify,
         mut recalls: Recalls,
         lease: Option<Duration>,
+        table: Option<&Outbox>,
     ) -> Totals {
+        // The table must tell the same receivers apart as the engine.
+        let share_routes =
+            |routes: &RouteTable| table.iter().for_each(|it| it.set_receivers(Receivers::of(routes)));
+        share_routes(&self.routes);
+
         let mut paused = tokio::select! {
             biased;
             first = pauses.recv() => first.unwrap_or_default(),
@@ -228,6 +241,7 @@ where
                     relay.handle(self.clock.now(), Input::Wakeup);
                 }
                 Changes { settings, routes } = self.reload.taken() => {
+                    share_routes(&routes);
                     self.routes.clone_from(&routes);
                     relay.handle(self.clock.now(), Input::Reconfigure(Box::new(settings), routes));
                 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::ports::StoreError;
-use consign_core::relay::{DeadHead, Order, RelaySettings};
+use consign_core::relay::{Order, RelaySettings};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_store::SourceTable;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
@@ -40,8 +40,8 @@ mod subscription;
 mod tables;
 
 use assembly::{
-    AnyConsumer, ConsumerSpec, InboxSpec, ModeChoice, ModeOrigin, Receiver, RelayMode, RelayOptions,
-    RelaySpec, Service, ServiceSpec, SharedFilter, TableKind, default_mode,
+    AnyConsumer, ConsumerSpec, DefaultMode, InboxSpec, ModeChoice, ModeOrigin, Receiver, RelayMode,
+    RelayOptions, RelaySpec, Service, ServiceSpec, SharedFilter, TableKind, default_mode,
 };
 use broker::{BrokerNeeds, ChosenBroker};
 pub use running::{Drained, Halted, Running};
@@ -387,6 +387,8 @@ impl<DB: Supported> Consign<DB> {
     pub async fn start(self) -> Result<Running<DB>, StartError> {
         let options = self.relay_options();
         self.check_settings(&options)?;
+        #[cfg(feature = "http")]
+        let mode = self.choose_mode();
         let Self { pool, name, tables, broker, declares, subscriptions, consumers, filter, .. } = self;
         let clock = ProcessClock::start();
         let (trigger, shutdown) = shutdown();
@@ -419,7 +421,7 @@ impl<DB: Supported> Consign<DB> {
             let destination = opened.destination(&name, clock).await?;
             destinations.insert(DestinationName::new(broker_name), Arc::new(destination));
             routes = route_all_to(DestinationName::new(broker_name), key);
-            queues = readers(&subscriptions, broker_name, &opened);
+            queues = readers(&subscriptions, broker_name, &opened, keeps_order);
         }
 
         // Describe the relay and the consumers, and start them.
@@ -428,7 +430,7 @@ impl<DB: Supported> Consign<DB> {
         let names = subscriptions.iter().map(|(name, _)| name.clone()).collect();
         relay.unapplied = Some(Arc::new(UnappliedEvents::of_any_outbox(relay.home.clone(), names)));
         #[cfg(feature = "http")]
-        let relay = providers::add_to_relay(&self.providers, relay, clock).await?;
+        let relay = providers::add_to_relay(&self.providers, relay, mode, clock).await?;
         let wakeup = relay.wakeup.clone();
 
         let metrics = Arc::new(Registry::default());
@@ -476,9 +478,9 @@ impl<DB: Supported> Consign<DB> {
     /// Returns the resolved settings of the relay. Public only so that a test can compare them with a config's.
     #[doc(hidden)]
     pub fn relay_options(&self) -> RelayOptions {
-        let (choice, origin) = self.choose_mode();
+        let DefaultMode { choice, origin, .. } = self.choose_mode();
         let defaults = match choice {
-            ModeChoice::Ordered => RelaySettings::ordered(DeadHead::Block),
+            ModeChoice::Ordered => RelaySettings::ordered(origin.dead_head()),
             ModeChoice::Competing | ModeChoice::Exclusive => RelaySettings::default(),
         };
         let settings = match (&self.relay, &self.broker) {
@@ -492,26 +494,30 @@ impl<DB: Supported> Consign<DB> {
         let mode = RelayMode::select(settings.order, choice == ModeChoice::Exclusive, self.source.as_ref());
         let mut options = RelayOptions::new(&self.name, &self.name, mode, settings);
         options.mode_origin = origin;
+        if origin == ModeOrigin::DefaultForCalls {
+            // A call takes much longer than a claim, so any relay with a free slot should get it.
+            options.partitions = 0;
+        }
         options.retention = self.periods;
         options.payload_bytes_max = self.payload_bytes_max;
         options.is_single_writer = self.is_single_writer;
         options
     }
 
-    /// Returns the stated mode, or else the default. Competing mode stands in for one that is undecided.
-    fn choose_mode(&self) -> (ModeChoice, ModeOrigin) {
+    /// Returns the stated mode, or else the default.
+    fn choose_mode(&self) -> DefaultMode {
         let is_ordered = self.relay.as_ref().is_some_and(|settings| settings.order != Order::Competing);
         if let Some(stated) = is_ordered.then_some(ModeChoice::Ordered).or(self.mode) {
-            return (stated, ModeOrigin::Stated);
+            return DefaultMode { choice: stated, origin: ModeOrigin::Stated, has_separate_orders: false };
         }
 
-        let calls = self.tables.records_calls.then_some(Receiver::ThirdParty);
+        #[cfg(feature = "http")]
+        let calls = std::iter::repeat_n(Receiver::ThirdParty, self.providers.len());
+        #[cfg(not(feature = "http"))]
+        let calls = None::<Receiver>;
         let receivers: Vec<_> = self.broker.iter().map(ChosenBroker::receiver).chain(calls).collect();
         let table = TableKind::of(self.source.as_ref(), DB::URL_SCHEMES.contains(&"sqlite"));
-        match default_mode(&receivers, &[table]) {
-            Some(choice) => (choice, ModeOrigin::Default),
-            None => (ModeChoice::Competing, ModeOrigin::Undecided),
-        }
+        default_mode(&receivers, &[table])
     }
 
     /// Checks the consumers and tables as `start` does. Returns the inbox and the service's name.

@@ -2,7 +2,7 @@
 //! (`store/src/outbox/ordered/claim.rs`).
 //!
 //! The *head* of an aggregate is its earliest NEW row. A *chain* is the head and the rows that directly
-//! follow it, without the scheduled ones. A claim may take only chains, and none of an aggregate that has a SENDING
+//! follow it, without the scheduled ones that are not due. `schedule.rs` places those that are. A claim may take only chains, and none of an aggregate that has a SENDING
 //! row. It works in four steps:
 //!
 //! 1. It reads a *page* of due rows, without locks.
@@ -16,6 +16,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use crate::lanes::{Lane, QuotaCheck, Quotas};
+
+mod schedule;
+
+pub use schedule::{Schedule, in_places};
 
 /// Interval at which blocked rows are checked again, if their table cannot mark them for a wake-up.
 pub const DEAD_DELAY: Duration = Duration::from_secs(30);
@@ -54,6 +58,8 @@ pub struct Waiting {
     pub lane: Option<Lane>,
     /// Whether the row has been postponed until its predecessor's end, so that later rows may be too.
     pub was_postponed: bool,
+    /// The times that decide the row's place in its chain.
+    pub schedule: Schedule,
 }
 
 /// The limits of one claim.
@@ -163,7 +169,8 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
 
         let earliest: Vec<&Waiting> = match chains.get(group.head) {
             Some(chain) => chain.iter().collect(),
-            None if group.is_only_head() => group.due.clone(),
+            // A row without an aggregate has no chain.
+            None if group.due.len() == 1 && group.due[0].id == group.head => group.due.clone(),
             None => Vec::new(),
         };
 
@@ -256,9 +263,9 @@ pub fn unbroken(planned: &[Planned], mut can_take: impl FnMut(&Planned) -> bool)
 }
 
 impl AggregateRows<'_> {
-    /// Returns whether the group is just the head, so that its chain need not be read.
+    /// Returns whether the group is just the head, and no other row can precede that. Its chain then need not be read.
     fn is_only_head(&self) -> bool {
-        self.due.len() == 1 && self.due[0].id == self.head
+        self.due.len() == 1 && self.due[0].id == self.head && !self.due[0].schedule.is_delayed()
     }
 
     fn has_sending_row(&self) -> bool {

@@ -39,12 +39,15 @@ mod order;
 pub mod pacing;
 mod parked;
 mod queues;
+mod shared_queue;
 mod success;
+mod turns;
 mod worker;
 
-pub use order::aggregate_of;
+pub use order::{ConsumerOrder, OrderScope, aggregate_of};
 pub use parked::{AnyReceipt, ParkedReceipt, Wait};
 pub use queues::{Batch, Bounds, Course, WorkerQueues};
+pub use shared_queue::ConsumerTurns;
 pub use worker::{Report, Worker};
 
 /// The action to take after a conflict (same business key, different content) was recorded.

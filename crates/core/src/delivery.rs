@@ -177,6 +177,12 @@ pub trait Receipt: Send + Sized {
     fn refusals(&self) -> Option<u32> {
         None
     }
+
+    /// Returns the time since the delivery was first parked, or zero if it comes from a broker.
+    #[doc(hidden)]
+    fn parked_for(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// A message and the receipt that acknowledges it.

@@ -371,6 +371,10 @@ impl<R: Receipt> Failed<R> {
         self.receipt.refusals()
     }
 
+    pub(crate) fn parked_for(&self) -> Duration {
+        self.receipt.parked_for()
+    }
+
     /// Returns the delivery to the broker, to be redelivered after about `delay`.
     pub async fn retry(self, delay: Duration) -> Result<(), ReceiptLost> {
         self.receipt.retry(delay).await
@@ -397,16 +401,33 @@ impl<R: Receipt> Failed<R> {
         }
     }
 
+    /// Like [`Self::park`] for several deliveries, each with its entry in `parked`. Returns all of them after an error.
+    pub(crate) async fn park_all<S: Parking>(
+        all: Vec<Self>,
+        store: &S,
+        parked: Vec<ParkDelivery<'_>>,
+    ) -> Result<Vec<Result<(), ReceiptLost>>, Vec<Self>> {
+        assert_eq!(all.len(), parked.len(), "each delivery needs its row");
+        let rows = parked.into_iter().zip(&all).map(|(row, it)| ParkDelivery { message: &it.message, ..row });
+        let rows: Vec<ParkDelivery<'_>> = rows.collect();
+        if store.park_all(&rows).await.is_err() {
+            return Err(all);
+        }
+        Ok(futures_util::future::join_all(all.into_iter().map(|it| it.receipt.ack(AckPermit(())))).await)
+    }
+
     /// Stores the delivery in the dead-letter table, then calls [`Receipt::put_aside`]. If storing fails,
-    /// returns the delivery with the error.
+    /// returns the delivery with the error. The dead letter holds back `aggregate`.
     pub async fn record_dead<S: InboxStore>(
         self,
         store: &S,
         consumer: &str,
         business_key: Option<&str>,
+        aggregate: Option<&str>,
     ) -> Result<Result<(), ReceiptLost>, (Self, StoreError)> {
         let reason = self.error.to_string();
-        let dead = DeadDelivery { consumer, business_key, message: &self.message, reason: &reason };
+        let dead =
+            DeadDelivery { consumer, business_key, message: &self.message, reason: &reason, aggregate };
         match store.record_dead(&dead).await {
             Err(error) if !Safeguard::DeadRecordCommitted.is_disabled_by_test() => Err((self, error)),
             Ok(()) | Err(_) => Ok(self.receipt.put_aside(AckPermit(())).await),

@@ -21,8 +21,8 @@ use crate::systemic::{SystemicFailure, SystemicFailureNote};
 mod inbox;
 
 pub use inbox::{
-    Advance, CommitError, DeadDelivery, EachError, HOLD_BACK_MAX, Holder, InboxStore, InboxTransaction, Mark,
-    ParkDelivery, ParkReason, ParkedDelivery, Parking,
+    Advance, CommitError, DeadDelivery, EachError, FollowerSearch, Holder, InboxStore, InboxTransaction,
+    Mark, NEVER_DUE, ParkDelivery, ParkReason, ParkedDelivery, Parking,
 };
 
 /// A failed database operation, classified by how the caller should react.

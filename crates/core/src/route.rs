@@ -91,6 +91,24 @@ pub struct RouteTable {
     limited_pushes: Vec<(String, DestinationName)>,
     /// The `event_type` of each rule whose events need no subscriber.
     optional_subscribers: Vec<String>,
+    /// Set if each destination has its own order. Lists those at which a dead letter holds back nothing.
+    separate_orders: Option<Vec<DestinationName>>,
+}
+
+/// The destination of an event, as far as ordered mode distinguishes it. Only events with the same one wait for each other.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ReceiverId(i32);
+
+impl ReceiverId {
+    /// Returns the number that SQL statements compare. It is negative if a dead letter holds back nothing, and zero for an
+    /// event without a route, or if all destinations share one order.
+    pub const fn number(self) -> i32 {
+        self.0
+    }
+
+    pub(crate) const fn waits_for_dead_letters(self) -> bool {
+        self.0 >= 0
+    }
 }
 
 /// A destination's own window and publish deadline, in place of the relay's.
@@ -197,6 +215,34 @@ impl RouteTable {
             Some(name) => self.names.iter().find(|known| known.as_str() == name),
             None => self.rules.iter().find(|rule| rule.takes(event_type)).map(|rule| &rule.destination),
         }
+    }
+
+    /// Gives each destination its own order. A dead call to one of `third_parties` holds back nothing.
+    #[must_use]
+    pub fn with_separate_orders(self, third_parties: Vec<DestinationName>) -> Self {
+        Self { separate_orders: Some(third_parties), ..self }
+    }
+
+    /// Returns whether [`Self::with_separate_orders`] was called.
+    pub const fn has_separate_orders(&self) -> bool {
+        self.separate_orders.is_some()
+    }
+
+    /// Returns the receiver that a destination is.
+    pub fn receiver(&self, destination: &DestinationName) -> ReceiverId {
+        let place = self.names.iter().zip(1..).find(|(name, _)| *name == destination);
+        match (&self.separate_orders, place) {
+            (Some(third_parties), Some((_, number))) if third_parties.contains(destination) => {
+                ReceiverId(-number)
+            }
+            (Some(_), Some((_, number))) => ReceiverId(number),
+            (None, _) | (_, None) => ReceiverId::default(),
+        }
+    }
+
+    pub(crate) fn receiver_of(&self, event: &Event) -> ReceiverId {
+        let destination = || self.destination_of(event.destination.as_deref(), &event.event_type);
+        self.has_separate_orders().then(destination).flatten().map(|it| self.receiver(it)).unwrap_or_default()
     }
 
     /// Returns whether the event is a push whose attempts the user has limited.

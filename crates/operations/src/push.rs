@@ -1,7 +1,7 @@
 //! Finds the consumer to which an outbox row belongs, so that reports show a push under its consumer.
 //!
-//! A consumer with `push_to` that reads a queue stores each message as a new outbox row, whose `aggregate_type` is
-//! the consumer's name. A *direct* consumer has no queue: the events that are routed to its destination are its
+//! A consumer with `push_to` that reads a queue stores each message as a new outbox row, whose `aggregate_type` begins
+//! with the consumer's name. A *direct* consumer has no queue: the events that are routed to its destination are its
 //! pushes.
 
 use std::collections::BTreeMap;
@@ -43,8 +43,8 @@ pub fn consumer_of<'c>(config: &'c Config, event: &DeadEvent) -> Option<&'c str>
     {
         return Some(consumer);
     }
-    let consumer =
-        config.push_consumers().find(|it| Some(it.consumer.name()) == event.aggregate_type.as_deref())?;
+    let name = event.aggregate_type.as_deref()?.split('/').next()?;
+    let consumer = config.push_consumers().find(|it| it.consumer.name() == name)?;
     (event.destination.as_deref() == Some(consumer.push_to()?.as_str())).then(|| consumer.consumer.name())
 }
 

@@ -215,6 +215,7 @@ pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
             error: "requeued, and no consumer has taken it yet".into(),
             ..member(message, Cause::Queued)
         }),
+        ParkReason::Dead => None,
     });
     let members = parked.chain(old.into_iter().map(|message| member(message, Cause::OlderThanPurge)));
     Ok(Groups::of(members.collect(), truncated))

@@ -25,7 +25,7 @@ use futures_util::future::BoxFuture;
 use crate::driver::database::{Backend, Database, Purpose};
 use crate::inbox::cutoff::Cutoffs;
 use crate::inbox::marker::PreparedInbox;
-use crate::operators::record::draft::{ConflictDraft, DeadDraft};
+use crate::operators::record::draft::{ConflictDraft, DeadDraft, ParkedDraft, digest};
 use crate::operators::status::{InboxStatus, OpenDeliveries};
 use crate::outbox::Outbox;
 use crate::outbox::queries::status::Totals;
@@ -47,7 +47,8 @@ pub(crate) mod marker;
 mod message_row;
 pub mod names;
 mod parking;
-pub(crate) mod progress;
+pub(crate) mod places;
+mod progress;
 pub mod purge;
 mod record;
 mod reprocessing;
@@ -241,10 +242,32 @@ impl<D: Backend> InboxStore for Inbox<D> {
 
     async fn record_dead(&self, dead: &DeadDelivery<'_>) -> Result<(), StoreError> {
         let draft = DeadDraft::new(dead)?;
-        let unit = self.store().transact(Purpose::General, move |session| {
-            async move { record::record_dead_letter(session, &draft).await }.boxed()
-        });
-        unit.await
+        let place = places::draft(dead, &draft)?;
+        let record = |place: Option<ParkedDraft>| {
+            let draft = draft.clone();
+            self.store().transact(Purpose::General, move |session| {
+                async move {
+                    record::record_dead_letter(session, &draft).await?;
+                    if let Some(place) = &place {
+                        parking::insert(session, place).await?;
+                    }
+                    Ok(())
+                }
+                .boxed()
+            })
+        };
+
+        let has_place = place.is_some();
+        match record(place).await {
+            Err(StoreError::Schema(_) | StoreError::Data(_)) if has_place => record(None).await,
+            recorded => recorded,
+        }
+    }
+
+    async fn hold(&self, subject: &str, holder: &str, duration: Duration) -> Result<bool, StoreError> {
+        // The name of a queue can be longer than the column.
+        let subject = if subject.len() <= 128 { subject.to_owned() } else { digest([subject.as_bytes()]) };
+        self.store().hold(&subject, holder, "", duration).await
     }
 
     async fn report_problem(

@@ -110,6 +110,7 @@ struct OutboxState {
     /// Whether the relay is known to have no HTTP destination, so that it needs no access to the tables of HTTP calls.
     makes_no_calls: AtomicBool,
     record_lookups: RecordLookups,
+    receivers: std::sync::Mutex<ordered::receivers::Receivers>,
     /// Set if this outbox has no table of its own, and only shows the rows of this source table to operators.
     view_of: Option<Intake>,
 }
@@ -126,8 +127,11 @@ impl OutboxState {
                     reads_payloads_separately: shared.reads_payloads_separately.load(Ordering::Relaxed),
                     labels_publications: shared.labels_publications.load(Ordering::Relaxed),
                 };
-                let prepared =
+                let mut prepared =
                     Prepared::read(session, &shared.mapping, shared.keeping, &shared.relay, options).await?;
+                let receivers =
+                    shared.receivers.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clone();
+                receivers.define_in(&mut prepared.names);
                 let payload_bytes_max = shared.payload_bytes_max.load(Ordering::Relaxed);
                 let time_zone = shared.database.time_zone().map(str::to_owned);
                 Ok(Prepared { time_zone, payload_bytes_max, ..prepared })
@@ -182,6 +186,7 @@ impl<D: Backend> Outbox<D> {
             labels_publications: AtomicBool::new(false),
             makes_no_calls: AtomicBool::new(false),
             record_lookups: RecordLookups::new(database.clone().into()),
+            receivers: std::sync::Mutex::default(),
         };
         Self { backend: database, shared: Arc::new(shared), source_rows: None }
     }

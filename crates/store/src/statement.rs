@@ -25,6 +25,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::flag::Flag;
 use crate::statement::macros::Macros;
 use crate::table::mapping::{Identifier, Names, OutboxMapping, STATUSES};
 
@@ -237,7 +238,12 @@ impl<'a> Rendering<'a> {
 
     /// Returns whether every term of the condition holds.
     pub(crate) fn condition_holds(&self, condition: &str) -> bool {
-        let has = |name: &str| self.present.is_some_and(|present| present.contains(name));
+        let has = |name: &str| {
+            self.present.is_some_and(|present| present.contains(name))
+                || self
+                    .names
+                    .is_some_and(|names| name == Flag::RECEIVER.name() && names.fragment(name).is_some())
+        };
         condition
             .split_whitespace()
             .all(|term| term.strip_prefix('!').map_or_else(|| has(term), |name| !has(name)))
@@ -329,7 +335,11 @@ impl<'a> Rendering<'a> {
         }
         let call = text.strip_prefix('@')?;
         let (name, rest) = split_name(call);
-        fragment(name).map(|body| (body, rest)).or_else(|| self.macros?.expand(call))
+        let Some(body) = fragment(name) else { return self.macros?.expand(call) };
+        match rest.strip_prefix('(').and_then(|argument| argument.split_once(')')) {
+            Some((row, rest)) if name == Flag::RECEIVER.name() => Some((body.replace("{row}", row), rest)),
+            Some(_) | None => Some((body, rest)),
+        }
     }
 
     /// Appends the actual name for the standard name `name`, in the dialect's quotes.

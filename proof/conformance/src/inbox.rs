@@ -56,6 +56,7 @@ macro_rules! inbox_suite {
                 an_early_step_waits_for_the_step_before_it,
                 a_step_that_waited_too_long_is_overdue,
                 only_a_parked_delivery_of_the_same_consumer_and_aggregate_holds_the_order,
+                a_dead_letter_holds_back_its_aggregate,
                 waiting_deliveries_are_leased_in_order_after_the_failed_one,
                 returned_and_released_deliveries_are_due_immediately,
                 a_step_is_not_overdue_while_the_one_before_it_waits_for_its_next_try,

@@ -98,6 +98,9 @@ pub trait OrderedFixture: Send + Sync + Sized + 'static {
     /// Returns true if aggregates have a text id and a type, and false if they have only a numeric id.
     fn full(&self) -> bool;
 
+    /// Returns true if the table can mark postponed rows for a wake-up.
+    fn wakes_followers(&self) -> bool;
+
     /// Creates an empty schema.
     fn fresh(kind: Self::Kind) -> impl Future<Output = Self> + Send;
 

@@ -60,7 +60,7 @@ macro_rules! store_suite {
                 a_sweep_takes_at_most_its_limit,
                 a_swept_row_is_fenced_for_its_old_owner,
                 a_row_swept_once_is_claimed_with_others,
-                an_earlier_failure_does_not_count_as_a_crash,
+                a_crash_during_a_retry_makes_a_suspect_but_no_dead_letter,
                 a_row_swept_twice_is_claimed_alone_and_suspected,
                 a_settle_clears_the_poison_suspicion,
                 rows_that_were_retried_often_are_claimed_together,

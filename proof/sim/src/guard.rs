@@ -42,6 +42,7 @@ store_guards! {
     FirstStepUnique "first-step-unique" "Only one transaction can insert the first progress row of an aggregate.",
     ProgressLock "progress-lock" "Reading the progress row of an aggregate locks that row.",
     UnparkLease "unpark-lease" "A parked delivery is removed only if the lease token matches.",
+    DeadLetterPlace "dead-letter-place" "A dead letter keeps its place in its aggregate, so that later messages wait.",
     StepWaitsHere "step-waits-here" "A version is not overdue while an earlier version is parked for a retry.",
     PurgeRecordsCutoff "purge-records-cutoff" "A purge records its cut-off before it deletes a marker.",
     ParkEndsLease "park-ends-lease" "Parking a delivery again releases its lease.",

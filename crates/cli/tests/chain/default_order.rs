@@ -3,7 +3,7 @@
 use crate::harness::child::drain;
 use crate::harness::command::{doctor_finding, run_command, run_with_variables, set_up};
 use crate::harness::events::numbers_table;
-use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 use crate::order_setup::{assert_keeps_order, write_config};
 
 const UNTIL_IDLE: [&str; 4] = ["run", "--until-idle", "--timeout", "60s"];
@@ -89,28 +89,6 @@ async fn a_dead_letter_of_competing_mode_blocks_nothing_in_the_default_mode() {
     deployment.until_sent(WAIT_LIMIT, 1).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn pushes_beside_a_broker_start_only_with_a_stated_mode() {
-    let deployment = without_index(Database::Sqlite).await;
-    let config = &deployment.config;
-    deployment.append_config(
-        "[[consumer]]\nname = 'app'\nsource = 'main'\nqueue = 'q'\npush_to = 'http://127.0.0.1:1/'",
-    );
-
-    run_command(&["migrate"], config).assert_stderr(0, &["mode-undecided"]);
-    run_command(&UNTIL_IDLE, config).assert_stderr(1, &["without a stated mode", "set mode in [relay]"]);
-    run_command(&["status"], config).unwrapped().assert_stdout(0, &["without a stated mode"]);
-    assert_contains(
-        doctor_finding(config, "mode-undecided").unwrap()["fix"].as_str().unwrap(),
-        &["\"ordered\""],
-    );
-
-    deployment.append_config("[relay]\nmode = 'ordered'");
-    assert_eq!(doctor_finding(config, "mode-undecided"), None);
-    run_command(&UNTIL_IDLE, config).assert_success();
-}
-
-/// A competing relay runs throughout, as one of version 0.1.0 does during an upgrade and a rollback.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and PostgreSQL"]
 async fn each_default_shares_a_backlog_with_a_competing_relay_and_leaves_nothing_behind() {

@@ -33,6 +33,7 @@ mod consumer_options;
 mod crash;
 mod default_order;
 mod deployment;
+mod effect_order;
 mod evidence;
 mod exclusive;
 mod first_pushes;

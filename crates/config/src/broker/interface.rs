@@ -95,6 +95,11 @@ pub trait BrokerConfig: Send + Sync + 'static {
     /// Makes a new `queue` deliver to one consumer at a time, if the broker has such a setting and the config leaves it open.
     fn prefer_single_active(&mut self, _queue: &str) {}
 
+    /// Returns whether the config states that several consumers share the work of `queue`.
+    fn has_competing_readers(&self, _queue: &str) -> bool {
+        false
+    }
+
     /// Returns whether the config shows that `queue` keeps a message however often it is read and returned.
     fn keeps_returned_messages(&self, _queue: &str) -> bool {
         false

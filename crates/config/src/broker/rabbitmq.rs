@@ -50,6 +50,8 @@ pub struct RabbitMqConfig {
     publishes_to_exchange: bool,
     /// Whether messages omit the properties and headers that describe their event, which makes RabbitMQ faster.
     lean_properties: bool,
+    /// The queues with `single_active_consumer = false`.
+    competing_queues: Vec<String>,
 }
 
 impl RabbitMqConfig {
@@ -79,6 +81,8 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     };
     let mut queues = Vec::new();
     let mut dead_queues = Vec::new();
+    let competing = raw.queue.iter().filter(|queue| queue.single_active_consumer == Some(false));
+    let competing_queues = competing.filter_map(|queue| queue.name.clone()).collect();
     for (index, mut queue) in raw.queue.into_iter().enumerate() {
         let key = format!("{key}.queue[{index}]");
         dead_queues.extend(dead_letters::expand(checker, &key, &mut queue));
@@ -118,6 +122,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         topology: Topology { exchanges, queues }.with_default_dead_queues(),
         publishes_to_exchange,
         lean_properties: raw.lean_properties,
+        competing_queues,
     })
 }
 

@@ -521,6 +521,6 @@ pub fn receiver(keys: &keys::Keys) -> Receiver {
     match keys.message_type.as_deref() {
         Some("fifo") => Receiver::FifoBroker,
         None | Some("normal") if keys.url.is_none() => Receiver::SequentialBroker,
-        _ => Receiver::UnorderedBroker,
+        _ => Receiver::Unordered,
     }
 }

@@ -115,6 +115,7 @@ pub async fn outbox_to_look(config: &Config, outbox: &OutboxConfig) -> anyhow::R
 /// Returns an outbox for operator commands. If it has a source table, its queries include the rows that stay there.
 fn operator_outbox(database: Database, outbox: &OutboxConfig, keeping: Keeping) -> anyhow::Result<Outbox> {
     let opened = Outbox::with_keeping(database, outbox_mapping(outbox)?, OPERATOR, keeping);
+    opened.set_receivers(outbox.receivers.clone());
     Ok(match &outbox.append_only {
         Some(table) => opened.with_kept_rows(table),
         None => opened,
@@ -134,8 +135,9 @@ pub async fn outbox_as_relayed(
 ) -> anyhow::Result<(Outbox, MarkerMapping)> {
     let database = open_to_look(&config.store, Some(outbox)).await?;
     let keeping = relay_options(config, outbox).keeping();
-    let outbox = Outbox::with_keeping(database, outbox_mapping(outbox)?, OPERATOR, keeping);
-    Ok((outbox, marker_mapping(&config.inbox)?))
+    let opened = Outbox::with_keeping(database, outbox_mapping(outbox)?, OPERATOR, keeping);
+    opened.set_receivers(outbox.receivers.clone());
+    Ok((opened, marker_mapping(&config.inbox)?))
 }
 
 impl Store {

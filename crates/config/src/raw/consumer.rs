@@ -68,9 +68,10 @@ sections! {
         /// With `push_to` and no `source`: for each event type, a text that changes with the key of its handler, so that consign
         /// [notices a change](../operations/changes.md#change-a-key). A worker sets it.
         pub handler_keys: BTreeMap<String, String>,
-        /// With `push_to`: pushes a message only after the previous one of its aggregate has succeeded, and takes a
-        /// [record's key or FIFO group](../behaviour/order.md#pushes) as the aggregate. This states `relay.mode = "ordered"`.
-        pub ordered: bool,
+        /// By default, a consumer keeps [the order of each aggregate](../behaviour/order.md#in-the-consumer). `true` takes a
+        /// record's key or FIFO group as an aggregate too, and with `push_to` states `relay.mode = "ordered"`. `false`
+        /// gives up the order.
+        pub ordered: Option<bool>,
         /// With `external` or `push_to`: [where your service records](#applied) the messages that it has applied.
         /// Default: the marker table in the `[store]` database.
         pub applied: Option<RawApplied>,

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use consign::service::assembly::{ModeChoice, ModeOrigin, Receiver, TableKind, default_mode};
+use consign::service::assembly::{DefaultMode, ModeChoice, ModeOrigin, Receiver, TableKind, default_mode};
+
+use consign_core::route::{DestinationName, RouteTable};
 
 use super::push;
 use crate::checker::Checker;
@@ -18,16 +20,20 @@ const MODES: [(&str, ModeChoice); 3] = [
 /// The mode of all relays of a config.
 #[derive(Clone, Copy, Debug)]
 pub struct Mode {
-    /// Competing mode stands in for one that is undecided.
     pub choice: ModeChoice,
     pub origin: ModeOrigin,
+    has_separate_orders: bool,
 }
 
 impl Mode {
-    /// Returns the value of `relay.mode` that selects this mode, unless it is undecided.
+    /// Returns the value of `relay.mode` that selects this mode.
     pub fn word(self) -> Option<&'static str> {
-        let (word, _) = MODES.iter().find(|(_, choice)| *choice == self.choice)?;
-        (self.origin != ModeOrigin::Undecided).then_some(word)
+        MODES.iter().find(|(_, choice)| *choice == self.choice).map(|(word, _)| *word)
+    }
+
+    /// Gives each destination its own order, if the mode does. `third_parties` get calls, and no pushes.
+    pub fn apply_to(self, routes: RouteTable, third_parties: Vec<DestinationName>) -> RouteTable {
+        if self.has_separate_orders { routes.with_separate_orders(third_parties) } else { routes }
     }
 }
 
@@ -38,7 +44,7 @@ pub fn read_mode(
     outboxes: &[OutboxConfig],
 ) -> Mode {
     let is_sqlite = store.is_some_and(|store| matches!(store.database, Database::Sqlite { .. }));
-    let (choice, origin) = if let Some(word) = &raw.relay.mode {
+    let DefaultMode { choice, origin, has_separate_orders } = if let Some(word) = &raw.relay.mode {
         let choice = checker.choice("relay.mode", word, &MODES);
         if choice == Some(ModeChoice::Exclusive) && is_sqlite {
             checker.reject(
@@ -46,27 +52,54 @@ pub fn read_mode(
                 "\"exclusive\" requires a database server: with SQLite, use \"ordered\" to keep the order of events",
             );
         }
-        (choice, ModeOrigin::Stated)
+        DefaultMode {
+            choice: choice.unwrap_or(ModeChoice::Competing),
+            origin: ModeOrigin::Stated,
+            has_separate_orders: false,
+        }
     } else {
         let tables: Vec<_> =
             outboxes.iter().map(|outbox| TableKind::of(outbox.append_only.as_ref(), is_sqlite)).collect();
-        let choice = default_mode(&receivers(raw), &tables);
-        (choice, if choice.is_some() { ModeOrigin::Default } else { ModeOrigin::Undecided })
+        let mode = default_mode(&receivers(raw), &tables);
+        if mode.choice == ModeChoice::Ordered && tables.contains(&TableKind::OtherSource) {
+            checker.reject(
+                "relay.mode",
+                "required, because only ordered mode keeps the order for these receivers, and a source table lacks the \
+                 columns aggregate_id and sequence for it: map those columns, or set this to \"exclusive\" or \"competing\"",
+            );
+        }
+        mode
     };
+    if choice == ModeChoice::Ordered {
+        reject_unordered_pushes(checker, raw);
+    }
 
     // A source table always has a leader, so with only such tables the mode is exclusive.
     let has_only_sources = outboxes.iter().all(|outbox| outbox.append_only.is_some());
-    let choice = match choice.unwrap_or(ModeChoice::Competing) {
+    let choice = match choice {
         ModeChoice::Competing if has_only_sources => ModeChoice::Exclusive,
         choice => choice,
     };
-    Mode { choice, origin }
+    Mode { choice, origin, has_separate_orders }
+}
+
+fn reject_unordered_pushes(checker: &mut Checker<'_>, raw: &Raw) {
+    let consumers = raw.consumer.iter().enumerate();
+    for (index, _) in consumers.filter(|(_, it)| it.push_to.is_some() && it.ordered == Some(false)) {
+        checker.reject(
+            &format!("consumer[{index}].ordered"),
+            "the relay is in ordered mode, which orders all pushes: remove this key, set relay.mode to \"exclusive\" or \
+             \"competing\", or move the consumer to its own config and outbox",
+        );
+    }
 }
 
 /// Lists the handlers, and the destinations that get events from an outbox.
 fn receivers(raw: &Raw) -> Vec<Receiver> {
     let handlers = raw.consumer.iter().filter(|consumer| consumer.push_to.is_some());
-    let mut receivers: Vec<_> = handlers.map(|_| Receiver::Handler).collect();
+    let mut receivers: Vec<_> = handlers
+        .map(|it| if it.ordered == Some(false) { Receiver::Unordered } else { Receiver::Handler })
+        .collect();
 
     for (name, destination) in &raw.destination {
         let Some(broker) = &destination.broker else { continue };

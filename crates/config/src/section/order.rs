@@ -3,9 +3,14 @@
 //! A *promise* means that the relay publishes each aggregate's events in order. A broker can still reorder them,
 //! for example in a standard SQS queue. Each destination type reports such settings in its `check_order`.
 
+use std::collections::BTreeMap;
+
+use consign_core::consumer::OrderScope;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
+use consign_core::route::DestinationName;
 
+use super::push::direct::DirectConsumer;
 use crate::broker::Destinations;
 use crate::checker::Checker;
 use crate::parts::service::relay_options;
@@ -55,19 +60,36 @@ pub fn findings(config: &Config) -> Vec<Finding> {
     destinations.flat_map(|(name, it)| it.check_order(At { config, name }, promise)).collect()
 }
 
-/// Gives the new queues of consign's own consumers a single active consumer, unless the config gives up the order.
-pub fn prefer_single_active(
+/// Gives each queue of consign's own consumers one reader at a time, unless the config gives up the order. A new queue gets a
+/// single active consumer for that.
+pub fn limit_readers(
     checker: &Checker<'_>,
     relay: &RelayConfig,
-    consumers: &[ConsumerConfig],
+    consumers: &mut [ConsumerConfig],
     destinations: &mut Destinations,
 ) {
     if checker.has("relay.mode") && !relay.exclusive && relay.settings.order == Order::Competing {
         return;
     }
-    for consumer in consumers.iter().filter(|consumer| !consumer.is_external()) {
+    for consumer in
+        consumers.iter_mut().filter(|it| !it.is_external() && it.order.scope != OrderScope::Nothing)
+    {
         if let Some(source) = destinations.get_mut(&consumer.source) {
             source.prefer_single_active(&consumer.queue);
+            consumer.reads_alone = !source.has_competing_readers(&consumer.queue);
         }
     }
+}
+
+/// Returns the HTTP destinations that get no pushes, and whose dead calls hold back nothing unless `on_dead` is stated.
+pub fn third_parties(
+    checker: &Checker<'_>,
+    destinations: &Destinations,
+    consumers: &[ConsumerConfig],
+    direct: &BTreeMap<String, DirectConsumer>,
+) -> Vec<DestinationName> {
+    let handlers = consumers.iter().filter_map(ConsumerConfig::push_to);
+    let handlers: Vec<&DestinationName> = handlers.chain(direct.values().map(|it| &it.destination)).collect();
+    let calls = destinations.iter().filter(|(name, it)| it.provider().is_some() && !handlers.contains(name));
+    calls.filter(|_| !checker.has("relay.on_dead")).map(|(name, _)| name.clone()).collect()
 }

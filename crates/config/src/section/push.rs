@@ -9,6 +9,7 @@ pub mod direct;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use consign_core::consumer::OrderScope;
 use consign_core::relay::RelaySettings;
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, RouteTable};
@@ -24,12 +25,14 @@ const DEFAULT_ATTEMPTS: u32 = 10;
 
 type RawDestinations = BTreeMap<String, RawDestination>;
 
-/// States ordered mode if a consumer has `ordered = true`.
+/// States ordered mode if a consumer with `push_to` has `ordered = true`.
 pub fn select_order(checker: &mut Checker<'_>, raw: &mut Raw) {
-    for (index, consumer) in raw.consumer.iter().enumerate().filter(|(_, consumer)| consumer.ordered) {
+    for (index, consumer) in raw.consumer.iter().enumerate().filter(|(_, it)| it.ordered.is_some()) {
         let key = format!("consumer[{index}].ordered");
-        if consumer.push_to.is_none() {
-            checker.reject(&key, "applies only with push_to: remove it, or use a guard");
+        if consumer.external && consumer.ordered == Some(true) {
+            checker.reject(&key, "consign does not read the queue of an external consumer: remove this key");
+        } else if consumer.push_to.is_none() || consumer.ordered == Some(false) {
+            // The relay's mode does not follow from this.
         } else if !direct::is_direct(consumer) && raw.outbox.iter().any(|outbox| outbox.append_only.is_some())
         {
             checker.reject(&key, "an append-only table keeps no order: remove this key, or move the consumer to its own config");
@@ -237,7 +240,7 @@ impl Config {
 
     /// Fails if a consumer has `ordered = true`, and the outbox with this shape would not keep the order.
     pub(crate) fn check_push_order(&self, table: &str, shape: &TableShape) -> anyhow::Result<()> {
-        let is_ordered = self.consumers.iter().any(|consumer| consumer.is_ordered);
+        let is_ordered = self.push_consumers().any(|consumer| consumer.order.scope == OrderScope::Keys);
         let takes_any_id = shape.column("aggregate_id").is_some_and(|column| column.kind == ColumnKind::Text);
         anyhow::ensure!(
             !is_ordered || shape.has("sequence") && takes_any_id,

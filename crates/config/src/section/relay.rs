@@ -45,7 +45,7 @@ pub struct RelayConfig {
 
 pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, mode: Mode, retry: RetryPolicy) -> RelayConfig {
     checker.name("relay.name", &raw.name);
-    let order = read_order(checker, &raw, mode.choice);
+    let order = read_order(checker, &raw, mode);
     let defaults = match order {
         Order::Competing => RelaySettings::default(),
         Order::PerAggregate { dead } => RelaySettings::ordered(dead),
@@ -148,10 +148,11 @@ pub fn check_listen_channel(
 
 /// Validates `on_dead`. Exclusive mode gives `Order::Competing` too, and is told apart by
 /// [`RelayConfig::exclusive`].
-fn read_order(checker: &mut Checker<'_>, raw: &RawRelay, mode: ModeChoice) -> Order {
+fn read_order(checker: &mut Checker<'_>, raw: &RawRelay, mode: Mode) -> Order {
     let heads = [("block", DeadHead::Block), ("skip", DeadHead::Skip)];
     let dead = checker.choice("relay.on_dead", &raw.on_dead, &heads).unwrap_or_default();
-    match mode {
+    let dead = if checker.has("relay.on_dead") { dead } else { mode.origin.dead_head() };
+    match mode.choice {
         ModeChoice::Ordered => Order::PerAggregate { dead },
         ModeChoice::Competing | ModeChoice::Exclusive => Order::Competing,
     }
@@ -161,7 +162,8 @@ fn read_order(checker: &mut Checker<'_>, raw: &RawRelay, mode: ModeChoice) -> Or
 pub fn fit_to_destinations(checker: &mut Checker<'_>, relay: &mut RelayConfig, destinations: &Destinations) {
     let has_only_calls = !destinations.is_empty() && destinations.values().all(|it| it.provider().is_some());
     // A call takes much longer than a claim, so any relay with a free slot should get it.
-    if has_only_calls && !checker.has("relay.partitions") {
+    if has_only_calls && !checker.has("relay.partitions") || relay.mode_origin == ModeOrigin::DefaultForCalls
+    {
         relay.partitions = 0;
     }
 

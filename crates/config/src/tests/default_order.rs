@@ -1,7 +1,6 @@
 //! The mode of a config that states none.
 
-use consign::service::assembly::ModeOrigin;
-use consign_core::relay::Order;
+use consign_core::relay::{DeadHead, Order};
 
 use super::*;
 
@@ -26,9 +25,11 @@ fn handler(name: &str) -> String {
 }
 
 fn mode(parts: &[&str]) -> &'static str {
-    let relay = read(&parts.concat()).unwrap().relay;
+    let config = read(&parts.concat()).unwrap();
+    let relay = config.relay;
     match relay.settings.order {
-        _ if relay.mode_origin == ModeOrigin::Undecided => "undecided",
+        Order::PerAggregate { .. } if config.routes.has_separate_orders() => "ordered for each",
+        Order::PerAggregate { dead: DeadHead::Skip } => "ordered past dead letters",
         Order::PerAggregate { .. } => "ordered",
         Order::Competing if relay.exclusive => "exclusive",
         Order::Competing => "competing",
@@ -46,20 +47,23 @@ fn the_receivers_decide_the_mode() {
 
     for (parts, expected) in [
         (&[SERVER, &broker][..], "exclusive"),
-        (&[SERVER, &broker, &routed("d", CLASSIC), &calls], "exclusive"),
-        (&[SERVER, &unrouted, &calls], "exclusive"),
+        (&[SERVER, &broker, &routed("d", CLASSIC)], "exclusive"),
+        (&[SERVER, &unrouted, &calls], "ordered for each"),
         (&[SERVER, &app], "ordered"),
         (&[SERVER, &queue], "ordered"),
         (&[SERVER, &routed("d", FIFO)], "ordered"),
         (&[FILE, &broker], "ordered"),
         (&[SERVER], "competing"),
-        (&[SERVER, &calls], "competing"),
-        (&[FILE, &proxy, &calls], "competing"),
-        (&[SERVER, &broker, &app], "undecided"),
-        (&[SERVER, &calls, &app], "undecided"),
-        (&[SERVER, &app, &handler("mail")], "undecided"),
-        (&[SERVER, &broker, &proxy], "undecided"),
-        (&[FILE, &broker, &calls], "undecided"),
+        (&[SERVER, &calls], "ordered past dead letters"),
+        (&[SERVER, "relay.on_dead = 'block'\n", &calls], "ordered"),
+        (&[SERVER, &app, "ordered = false"], "competing"),
+        (&[SERVER, &broker, &app, "ordered = false"], "exclusive"),
+        (&[FILE, &proxy, &calls], "ordered for each"),
+        (&[SERVER, &broker, &app], "ordered for each"),
+        (&[SERVER, &calls, &app], "ordered for each"),
+        (&[SERVER, &app, &handler("mail")], "ordered for each"),
+        (&[SERVER, &broker, &proxy], "exclusive"),
+        (&[FILE, &broker, &calls], "ordered for each"),
         (&[SERVER, "relay.mode = 'competing'\n", &broker], "competing"),
         (&[SERVER, "relay.mode = 'exclusive'\n", &broker, &app], "exclusive"),
         (&[SERVER, &broker, &app, "ordered = true"], "ordered"),
@@ -96,9 +100,36 @@ fn a_source_table_keeps_its_leader_and_its_pushes_are_ordered_if_it_has_a_key_an
 
     assert_eq!(mode(&[FILE, &keyed, &broker]), "exclusive");
     assert_eq!(mode(&[FILE, &keyed, &app]), "ordered");
-    assert_eq!(mode(&[FILE, &keyed, &broker, &app]), "undecided");
+    assert_eq!(mode(&[FILE, &keyed, &broker, &app]), "ordered");
+    assert_eq!(mode(&[FILE, &keyed, &routed("c", PROVIDER)]), "ordered past dead letters");
+    assert_eq!(mode(&[FILE, &keyed, &broker, &routed("c", PROVIDER)]), "exclusive");
     assert_eq!(mode(&[FILE, &plain, &broker, &app]), "exclusive");
     assert_eq!(mode(&[FILE, "relay.mode = 'competing'\n", &keyed, &app]), "exclusive");
+}
+
+#[test]
+fn pushes_without_an_order_are_rejected_in_ordered_mode() {
+    let errors = error_messages(&[SERVER, &handler("mail"), &handler("app"), "ordered = false"].concat());
+
+    assert!(errors[0].contains("ordered mode, which orders all pushes"), "{errors:?}");
+}
+
+#[test]
+fn a_queue_has_one_reader_unless_the_config_gives_up_its_order() {
+    for (relay, queue, consumer, reads_alone) in [
+        ("", "", "", true),
+        ("", ", declared_elsewhere = true", "", true),
+        ("", ", single_active_consumer = false", "", false),
+        ("", "", "ordered = false", false),
+        ("relay.mode = 'competing'\n", "", "", false),
+    ] {
+        let text = format!(
+            "{SERVER}{relay}[destination.a]\n{RABBITMQ}\nqueue = [{{ name = 'q'{queue} }}]\n{}source = 'a'\nqueue = 'q'\n{consumer}",
+            handler("app")
+        );
+
+        assert_eq!(read(&text).unwrap().consumers[0].reads_alone, reads_alone, "{text}");
+    }
 }
 
 #[test]
@@ -111,7 +142,7 @@ fn a_fifo_topic_is_rejected_outside_ordered_mode() {
 #[test]
 fn a_reload_that_would_change_the_default_needs_a_restart() {
     let pushes = format!(
-        "{SERVER}[destination.a]\n{RABBITMQ}\nqueue = [{{ name = 'q' }}]\n{}source = 'a'\nqueue = 'q'\n",
+        "{SERVER}[destination.a]\n{RABBITMQ}\nqueue = [{{ name = 'q' }}]\n{}source = 'a'\nqueue = 'q'\nordered = false\n",
         handler("app")
     );
     let with_route = format!("{pushes}[[route]]\nevent_type = '*'\ndestination = 'a'\n");

@@ -11,6 +11,8 @@ use std::num::NonZeroU16;
 use std::pin::pin;
 use std::time::Duration;
 
+use consign_broker::custom::CustomSource;
+use consign_core::consumer::ConsumerOrder;
 use consign_core::declared::MessageFormat;
 use consign_core::ports::{InboxStore, Parking};
 use futures_util::FutureExt;
@@ -26,6 +28,7 @@ use crate::shutdown::{Shutdown, shutdown};
 
 /// A consumer and the queue that it reads. Public only for the command line: it may gain fields.
 #[doc(hidden)]
+#[derive(Clone)]
 pub struct Reader {
     pub broker: AnyBroker,
     /// The destination's name. Together with `queue`, it identifies the queue within the service.
@@ -40,6 +43,10 @@ pub struct Reader {
     pub held_bytes: usize,
     /// The headers in which a shared queue finds a message's id and type.
     pub format: MessageFormat,
+    /// The order that the consumer keeps.
+    pub order: ConsumerOrder,
+    /// Whether only one process may read the queue, if its broker would spread an aggregate over several.
+    pub reads_alone: bool,
 }
 
 /// Runs a consumer on an open source. It is called again after each resume.
@@ -51,6 +58,11 @@ pub type Start = Box<dyn Fn(AnySource, Shutdown) -> BoxFuture<'static, ConsumerE
 pub type Consuming = BoxFuture<'static, Vec<(String, ConsumerEnd)>>;
 
 impl Reader {
+    /// Returns the name that identifies the queue in every process.
+    pub(crate) fn queue_name(&self) -> String {
+        UnhandledPolicy::name_of(&self.broker_name, &self.queue)
+    }
+
     /// Opens the whole queue.
     pub async fn open(&self, prefetch: NonZeroU16) -> Result<AnySource, OpenError> {
         let source = self.broker.source(&self.queue, prefetch, self.held_bytes).await;
@@ -70,8 +82,7 @@ pub async fn consume<S: InboxStore + Parking + Clone + 'static>(
 ) -> Result<Vec<Consuming>, OpenError> {
     let mut by_queue = BTreeMap::<_, Vec<_>>::new();
     for (reader, start) in consumers {
-        let name = UnhandledPolicy::name_of(&reader.broker_name, &reader.queue);
-        by_queue.entry(name).or_default().push((reader, start));
+        by_queue.entry(reader.queue_name()).or_default().push((reader, start));
     }
 
     let mut running = Vec::new();
@@ -125,18 +136,36 @@ impl<S: InboxStore + Parking + Clone + 'static> ConsumedQueue<S> {
             self.consumers.iter().fold(0_u16, |sum, (it, _)| sum.saturating_add(it.prefetch.get()));
         for (reader, _) in &self.consumers {
             let Some(event_types) = &reader.event_types else {
-                sources.push(reader.open(reader.prefetch).await?);
+                sources.push(self.open_whole(reader, reader.prefetch).await?);
                 continue;
             };
             if shared.is_none() {
-                let source = reader.open(NonZeroU16::new(total_prefetch).unwrap_or(reader.prefetch)).await?;
+                let source = self
+                    .open_whole(reader, NonZeroU16::new(total_prefetch).unwrap_or(reader.prefetch))
+                    .await?;
                 let queue = SharedQueue::new(source, self.store.clone(), self.policy.clone(), self.clock);
                 shared = Some(queue.with_format(reader.format.clone()));
             }
-            let part = shared.as_mut().map(|queue| queue.part(&reader.consumer, event_types, total_prefetch));
-            sources.extend(part.map(AnySource::Shared));
+            let part = shared
+                .as_mut()
+                .map(|queue| queue.part(&reader.consumer, event_types, reader.order.clone(), total_prefetch));
+            sources.extend(part.map(|part| AnySource::Custom(CustomSource::new(part))));
         }
         Ok((sources, shared))
+    }
+
+    /// Opens the whole queue. RabbitMQ spreads one without a single active consumer over its readers, so they take turns.
+    async fn open_whole(&self, reader: &Reader, prefetch: NonZeroU16) -> Result<AnySource, OpenError> {
+        #[cfg(feature = "rabbitmq")]
+        if let AnyBroker::RabbitMq(options) = &reader.broker
+            && self.consumers.iter().any(|(reader, _)| reader.reads_alone)
+            && options.topology.find_single_active(&reader.queue, &options.connect).await != Some(true)
+        {
+            let source =
+                super::sole_reader::start(reader.clone(), prefetch, *options.clone(), self.store.clone());
+            return Ok(AnySource::Custom(CustomSource::new(source)));
+        }
+        reader.open(prefetch).await
     }
 
     /// Opens the queue once it is not paused.

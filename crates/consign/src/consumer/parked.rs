@@ -6,7 +6,7 @@
 //! A parked message is *held* if it failed while no other message succeeded, so that the cause may be systemic.
 //! [`Wake::retry_held`] makes such messages due before their delay ends.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -17,10 +17,13 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
+use super::followers::Followers;
 use crate::clock::ProcessClock;
 
 /// Lease on a parked delivery. If the handler takes longer, the redelivery is detected as a duplicate.
 const LEASE: Duration = Duration::from_mins(1);
+/// The most deliveries that one query leases, because their payloads are all in memory.
+const LEASED_MAX: u32 = 128;
 /// Initial polling interval. It doubles after each poll that finds nothing.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// Maximum polling interval, and so the longest delay for a delivery that another process parked.
@@ -37,6 +40,36 @@ pub(super) struct Wake {
     notify: Notify,
     /// Whether the next poll first makes the held deliveries due.
     retries_held: AtomicBool,
+    /// `None` if no message can wait behind another.
+    followers: Option<Followers>,
+}
+
+/// The consumers of one queue, whose messages share one order.
+#[derive(Clone, Debug)]
+pub(crate) struct QueueConsumers {
+    pub(super) names: Vec<String>,
+    wakes: Vec<Arc<Wake>>,
+}
+
+impl QueueConsumers {
+    pub(crate) fn new(names: Vec<String>) -> Self {
+        let wake = |_| Arc::new(Wake { followers: Some(Followers::new(names.clone())), ..Wake::default() });
+        let wakes = names.iter().map(wake).collect();
+        Self { names, wakes }
+    }
+
+    pub(super) fn wake_of(&self, consumer: &str) -> Arc<Wake> {
+        let place = self.names.iter().position(|name| name == consumer);
+        Arc::clone(&self.wakes[place.expect("a consumer is among those of its queue")])
+    }
+
+    /// Makes each consumer look for its next messages in these aggregates.
+    pub(super) fn wake_followers(&self, aggregates: &BTreeSet<String>) {
+        for wake in self.wakes.iter().filter(|_| !aggregates.is_empty()) {
+            wake.followers.iter().for_each(|followers| followers.add_freed(aggregates.iter().cloned()));
+            wake.poll();
+        }
+    }
 }
 
 impl Wake {
@@ -147,7 +180,7 @@ impl<S: Parking + 'static> ParkedSource<S> {
     fn spawn_query(&self, limit: usize) -> ParkedQuery {
         let store = Arc::clone(&self.store);
         let consumer = self.consumer.clone();
-        let limit = u32::try_from(limit).unwrap_or(u32::MAX);
+        let limit = u32::try_from(limit).unwrap_or(u32::MAX).min(LEASED_MAX);
         let wake = Arc::clone(&self.wake);
         tokio::spawn(async move {
             if wake.retries_held.swap(false, Ordering::Relaxed) {
@@ -155,7 +188,21 @@ impl<S: Parking + 'static> ParkedSource<S> {
                 // error, the remaining deliveries wait until their delay ends.
                 wake.retries_held.fetch_or(store.release(&consumer).await?, Ordering::Relaxed);
             }
-            store.due(&consumer, limit, LEASE).await
+            let Some(followers) = &wake.followers else { return store.due(&consumer, limit, LEASE).await };
+            let mut leased = followers.lease(&*store, &consumer, limit, LEASE).await?;
+            if followers.has_freed() {
+                wake.poll();
+            }
+
+            // A long line of followers must leave room for retries.
+            let room = limit.saturating_sub(leased.len().try_into().unwrap_or(u32::MAX)).max(limit / 2);
+            match store.due(&consumer, room, LEASE).await {
+                Ok(due) => leased.extend(due),
+                Err(error) if leased.is_empty() => return Err(error),
+                // The next poll reports the error.
+                Err(_) => {}
+            }
+            Ok(leased)
         })
     }
 

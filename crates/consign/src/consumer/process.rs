@@ -260,7 +260,7 @@ fn log_parked(consumer: &str, key: &str, reason: ParkReason, detail: &str, attem
             );
         }
         ParkReason::Behind => tracing::debug!(consumer, key, detail, "message is parked to keep the order"),
-        ParkReason::Retry | ParkReason::Requeued => tracing::warn!(
+        ParkReason::Retry | ParkReason::Requeued | ParkReason::Dead => tracing::warn!(
             consumer,
             key,
             attempt = attempts,

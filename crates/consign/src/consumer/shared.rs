@@ -1,6 +1,7 @@
 //! Lets several consumers in one process share a queue. Messages are dispatched by event type.
 //!
 //! [`SharedQueue`] owns the broker's source, and passes each delivery to the [`SharedSource`] of one consumer.
+//! [`ConsumerTurns`] keeps each aggregate's order between them.
 //!
 //! A message that no consumer handles is *unhandled*. It is parked in the database under the queue's name. A
 //! process that has a consumer for its type, as during a rolling deployment, then *adopts* it: the parked row moves
@@ -9,12 +10,12 @@
 //! A shutdown, or the stop of any consumer, stops the source (`SharedQueueStage::Stopped`). Once every consumer
 //! has finished its deliveries, the queue closes the source (`SharedQueueStage::Closed`).
 
-use std::collections::HashSet;
+use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use consign_core::consumer::AnyReceipt;
+use consign_core::consumer::{AnyReceipt, ConsumerOrder, ConsumerTurns};
 use consign_core::declared::MessageFormat;
 use consign_core::delivery::{Delivery, Message, Receipt};
 use consign_core::inbox::Failed;
@@ -25,6 +26,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::parked::{ParkedSource, Wake};
+use super::shared_receipt::{SharedReceipt, TurnEnd};
 use crate::clock::ProcessClock;
 use crate::shutdown::Shutdown;
 
@@ -85,7 +87,8 @@ enum SharedQueueStage {
 struct QueueSubscriber<R> {
     consumer: String,
     event_types: Vec<String>,
-    deliveries: mpsc::Sender<Delivery<R>>,
+    order: ConsumerOrder,
+    deliveries: mpsc::Sender<Delivery<SharedReceipt<R>>>,
     /// Resolves when the consumer has finished its last delivery.
     finished: oneshot::Receiver<()>,
 }
@@ -93,7 +96,7 @@ struct QueueSubscriber<R> {
 /// One consumer's share of a [`SharedQueue`]. Stopping it stops the queue for all consumers.
 #[derive(Debug)]
 pub struct SharedSource<R> {
-    deliveries: mpsc::Receiver<Delivery<R>>,
+    deliveries: mpsc::Receiver<Delivery<SharedReceipt<R>>>,
     stop: Arc<Notify>,
     stage: watch::Receiver<SharedQueueStage>,
     /// Dropped when the last delivery is finished.
@@ -137,13 +140,14 @@ where
         &mut self,
         consumer: &str,
         event_types: &[String],
+        order: ConsumerOrder,
         prefetch: u16,
     ) -> SharedSource<Q::Receipt> {
         let (sender, deliveries) = mpsc::channel(prefetch.max(1).into());
         let (unfinished, finished) = oneshot::channel();
         let consumer = consumer.to_owned();
         let event_types = event_types.to_vec();
-        self.subscribers.push(QueueSubscriber { consumer, event_types, deliveries: sender, finished });
+        self.subscribers.push(QueueSubscriber { consumer, event_types, order, deliveries: sender, finished });
         let stop = Arc::clone(&self.stop);
         let stage = self.stage.subscribe();
         SharedSource {
@@ -168,29 +172,47 @@ where
         let mut tasks: FuturesUnordered<JoinHandle<()>> = FuturesUnordered::new();
         let mut stopping = false;
         let mut logged_types = HashSet::new();
-        // The delivery that is being dispatched, and the index of its consumer.
-        let mut dispatching: Option<(usize, Delivery<Q::Receipt>)> = None;
+        let mut source_ended = false;
+        let mut turns = ConsumerTurns::<Delivery<Q::Receipt>>::default();
+        let (turn_ends, mut finished) = mpsc::unbounded_channel::<String>();
+        // The deliveries whose turn it is, each with the index of its consumer.
+        let mut ready = VecDeque::<(usize, Delivery<SharedReceipt<Q::Receipt>>)>::new();
 
-        loop {
-            let subscriber = dispatching.as_ref().map(|(subscriber, _)| &self.subscribers[*subscriber]);
+        while !source_ended || !ready.is_empty() || turns.has_waiting() {
+            let subscriber = ready.front().map(|(subscriber, _)| &self.subscribers[*subscriber]);
             tokio::select! {
-                capacity = capacity(subscriber) => match (capacity, dispatching.take()) {
+                capacity = capacity(subscriber) => match (capacity, ready.pop_front()) {
                     (Some(capacity), Some((_, delivery))) => capacity.send(delivery),
                     // The consumer has ended. If returning the message fails, the broker still redelivers it.
                     (None, Some((_, delivery))) => drop(delivery.receipt.retry(Duration::ZERO).await),
                     (_, None) => {}
                 },
-                delivery = self.source.next(), if dispatching.is_none() => match delivery {
+                Some(aggregate) = finished.recv() => {
+                    for (subscriber, delivery) in turns.finish(&aggregate) {
+                        let end = TurnEnd::new(aggregate.clone(), turn_ends.clone());
+                        ready.push_back((subscriber, SharedReceipt::wrap(delivery, Some(end))));
+                    }
+                }
+                delivery = self.source.next(), if !source_ended && ready.is_empty() => match delivery {
+                    Some(delivery) if stopping => drop(delivery.receipt.retry(Duration::ZERO).await),
                     Some(mut delivery) => {
                         self.format.identify(&mut delivery.message);
-                        if let Some(subscriber) = self.subscriber(&delivery.message) {
-                            dispatching = Some((subscriber, delivery));
-                        } else {
+                        let Some(subscriber) = self.subscriber(&delivery.message) else {
                             self.log_unhandled(&mut logged_types, &delivery.message);
                             tasks.push(self.park(delivery, shutdown.clone()));
+                            continue;
+                        };
+                        let aggregate = self.aggregate(subscriber, &delivery.message);
+                        let admitted = match &aggregate {
+                            Some(aggregate) => turns.admit(aggregate, subscriber, delivery),
+                            None => Some(delivery),
+                        };
+                        if let Some(delivery) = admitted {
+                            let end = aggregate.map(|aggregate| TurnEnd::new(aggregate, turn_ends.clone()));
+                            ready.push_back((subscriber, SharedReceipt::wrap(delivery, end)));
                         }
                     }
-                    None => break,
+                    None => source_ended = true,
                 },
                 (parked, until) = overdue.next(OVERDUE_MAX, None), if !stopping => {
                     // A message that an operator has requeued waits for a consumer again.
@@ -204,6 +226,10 @@ where
                     stopping = true;
                     self.source.stop().await;
                     self.stage.send_replace(SharedQueueStage::Stopped);
+                    // The consumers now return deliveries unprocessed, which these must not overtake.
+                    for delivery in turns.drain() {
+                        let _ = delivery.receipt.retry(Duration::ZERO).await;
+                    }
                 }
             }
         }
@@ -228,6 +254,11 @@ where
                 .then_some(0);
         };
         self.subscribers.iter().position(|subscriber| subscriber.event_types.contains(event_type))
+    }
+
+    /// Returns the aggregate that must be with one consumer at a time, if the message has one.
+    fn aggregate(&self, subscriber: usize, message: &Message) -> Option<String> {
+        (self.subscribers.len() > 1).then(|| self.subscribers[subscriber].order.aggregate(None, message))?
     }
 
     fn log_unhandled(&self, logged_types: &mut HashSet<String>, message: &Message) {
@@ -321,7 +352,9 @@ where
 }
 
 /// Reserves capacity for one delivery, or returns `None` if the consumer ended. Pending without a consumer.
-async fn capacity<R>(subscriber: Option<&QueueSubscriber<R>>) -> Option<mpsc::Permit<'_, Delivery<R>>> {
+async fn capacity<R>(
+    subscriber: Option<&QueueSubscriber<R>>,
+) -> Option<mpsc::Permit<'_, Delivery<SharedReceipt<R>>>> {
     match subscriber {
         Some(subscriber) => subscriber.deliveries.reserve().await.ok(),
         None => std::future::pending().await,
@@ -339,7 +372,7 @@ fn refused<R: Receipt>(unhandled: Delivery<R>) -> Failed<R> {
 
 async fn record_dead<R: Receipt>(failed: Failed<R>, store: &impl InboxStore, queue: &str) {
     let reason = failed.error.to_string();
-    match failed.record_dead(store, queue, None).await {
+    match failed.record_dead(store, queue, None, None).await {
         Ok(_) => tracing::error!(queue, reason, "message was dead-lettered; see `consign dead list`"),
         Err((failed, error)) => {
             tracing::error!(
@@ -359,9 +392,9 @@ async fn stop_requested(stop: &Notify, shutdown: &mut Shutdown) {
 }
 
 impl<R: Receipt + 'static> Source for SharedSource<R> {
-    type Receipt = R;
+    type Receipt = SharedReceipt<R>;
 
-    async fn next(&mut self) -> Option<Delivery<R>> {
+    async fn next(&mut self) -> Option<Delivery<SharedReceipt<R>>> {
         self.deliveries.recv().await
     }
 

@@ -207,7 +207,7 @@ impl RelayOutbox {
     /// Tells an ordered outbox that its relay starts; see [`OrderedOutbox::record_start`].
     pub(crate) fn record_start(&self, is_default_mode: bool) {
         if let Some(ordered) = self.ordered_claims() {
-            ordered.record_start(is_default_mode);
+            ordered.record_start(is_default_mode, self.source_outbox().is_some());
         }
     }
 

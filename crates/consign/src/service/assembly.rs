@@ -37,7 +37,7 @@ mod tasks;
 
 pub use configured::{sql_consumer, start_service};
 pub use consumers::{AnyConsumer, ConsumerSpec, InboxSpec};
-pub use default_mode::{ModeChoice, ModeOrigin, Receiver, TableKind, default_mode};
+pub use default_mode::{DefaultMode, ModeChoice, ModeOrigin, Receiver, TableKind, default_mode};
 pub use filter::SharedFilter;
 pub use options::{RelayMode, RelayOptions};
 pub use relay::RelaySpec;

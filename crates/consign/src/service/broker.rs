@@ -99,7 +99,7 @@ impl ChosenBroker {
             Self::RabbitMq { .. } => Receiver::SequentialBroker,
             // The topic is FIFO only if ordered mode is stated, and the proxy spreads any other topic's messages.
             #[cfg(feature = "rocketmq")]
-            Self::RocketMq { .. } => Receiver::UnorderedBroker,
+            Self::RocketMq { .. } => Receiver::Unordered,
             #[cfg(feature = "kafka")]
             Self::Kafka { .. } => Receiver::SequentialBroker,
             #[cfg(feature = "embedded")]

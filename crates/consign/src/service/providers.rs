@@ -123,6 +123,7 @@ pub(super) fn check(providers: &[HttpDestination], broker_name: Option<&str>) ->
 pub(super) async fn add_to_relay(
     providers: &[HttpDestination],
     mut relay: RelaySpec,
+    mode: super::assembly::DefaultMode,
     clock: ProcessClock,
 ) -> Result<RelaySpec, StartError> {
     let mut rules = Vec::new();
@@ -137,6 +138,10 @@ pub(super) async fn add_to_relay(
     relay.routes = RouteTable::new(rules, relay.destinations.keys().cloned().collect());
     for provider in providers {
         relay.routes = relay.routes.with_limits(provider.name.clone(), provider.options.limits);
+    }
+    if mode.has_separate_orders {
+        relay.routes =
+            relay.routes.with_separate_orders(providers.iter().map(|it| it.name.clone()).collect());
     }
     Ok(relay)
 }

@@ -85,7 +85,12 @@ fn has_wildcard(event_type: &str) -> bool {
 }
 
 /// Describes the consumers for [`consume`](crate::adapters::consume). Consumers of one queue share it.
-pub(super) fn readers(subscriptions: &Subscriptions, broker_name: &str, broker: &AnyBroker) -> Vec<Reader> {
+pub(super) fn readers(
+    subscriptions: &Subscriptions,
+    broker_name: &str,
+    broker: &AnyBroker,
+    keeps_order: bool,
+) -> Vec<Reader> {
     let reader =
         |(consumer, Subscription { queue, event_types, prefetch, .. }): &(String, Subscription)| Reader {
             broker: broker.clone(),
@@ -96,6 +101,8 @@ pub(super) fn readers(subscriptions: &Subscriptions, broker_name: &str, broker: 
             prefetch: *prefetch,
             held_bytes: Subscription::HELD_BYTES,
             format: consign_core::declared::MessageFormat::default(),
+            order: consign_core::consumer::ConsumerOrder::default(),
+            reads_alone: keeps_order,
         };
     subscriptions.iter().map(reader).collect()
 }

@@ -52,10 +52,10 @@ impl ServiceTables {
             StoreError::Schema(_) if !self.creates => StartError::Tables(error),
             _ => StartError::Store(error),
         };
-        if let Some(finding) = relay.mode_finding(&database, &self.outbox).await.map_err(to_start_error)? {
-            return Err(StartError::Mode(format!("{}: {}", finding.text, finding.fix)));
-        }
-        let outbox = relay.open_outbox(database.clone(), self.outbox.clone());
+        let outbox = relay.admit(relay.open_outbox(database.clone(), self.outbox.clone())).await;
+        let outbox = outbox.map_err(to_start_error)?;
+        let outbox =
+            outbox.map_err(|finding| StartError::Mode(format!("{}: {}", finding.text, finding.fix)))?;
         let outbox = outbox.check_schema().await.map_err(to_start_error)?;
         if self.records_calls {
             outbox.table().reject_outdated_call_tables().await.map_err(to_start_error)?;

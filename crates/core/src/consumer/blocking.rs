@@ -44,7 +44,7 @@ where
         // An operator may have run `consign skip`. Storing the dead letter again then removes the message from its
         // queue.
         if store.has_dead_letter(&self.name, &failed.message).await == Ok(true) {
-            failed = self.store_dead_letter(failed, key, report).await.err()?;
+            failed = self.store_dead_letter(failed, key, None, report).await.err()?;
         }
 
         let detail = failed.error.to_string();
@@ -79,6 +79,10 @@ where
     pub(super) async fn remove_copy(&self, message: &Message, key: Option<&str>) {
         // A copy that remains is retried when it is due, like any duplicate.
         let _ = self.inbox.store().remove_copy(&self.name, message).await;
+        self.withdraw_blocking(message, key);
+    }
+
+    pub(super) fn withdraw_blocking(&self, message: &Message, key: Option<&str>) {
         self.surroundings.withdraw_blocking(name_of(message, key));
     }
 }

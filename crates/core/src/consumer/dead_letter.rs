@@ -38,6 +38,8 @@ struct DeadLetterFacts<'a> {
     reason: String,
     /// Whether `blocking.rs` may have parked a copy of the message, which the dead letter replaces.
     may_have_copy: bool,
+    /// Whether the message's parked row, which may be that copy, keeps the dead letter's place in its aggregate.
+    keeps_place: bool,
 }
 
 impl<'a> DeadLetterFacts<'a> {
@@ -47,6 +49,7 @@ impl<'a> DeadLetterFacts<'a> {
             key,
             reason: failed.error.to_string(),
             may_have_copy: may_have_copy(&failed.message, failed.stays_with_broker()),
+            keeps_place: false,
         }
     }
 }
@@ -67,6 +70,7 @@ where
         // messages. This was then a failed retry, which slows further retries.
         if failed.refusals().is_some() {
             self.charge_retries(1, self.surroundings.now());
+            report.freed.extend(self.order.aggregate(None, &failed.message));
         }
 
         let Some(mut failed) = self.park_invalid(failed, &mut report).await else {
@@ -75,12 +79,13 @@ where
             return report;
         };
 
+        let aggregate = self.order.held_by_dead_letter(&failed, None);
         for tries in 1.. {
             let dead_lettered = if tries < TRIES_IN_MEMORY {
-                self.dead_letter(failed, None, &mut report).await
+                self.dead_letter(failed, None, aggregate.as_deref(), &mut report).await
             } else {
                 // The dead-letter destination keeps failing, so use the table.
-                self.store_dead_letter(failed, None, &mut report).await
+                self.store_dead_letter(failed, None, aggregate.as_deref(), &mut report).await
             };
             let Err(unacked) = dead_lettered else { break };
 
@@ -158,15 +163,18 @@ where
 
     /// Dead-letters a delivery, and acknowledges it once the dead letter is durable. A message that the
     /// destination permanently rejects goes to the table. After a temporary failure the delivery is returned.
+    ///
+    /// A dead letter in the table holds back `aggregate`. A published one cannot, because nothing would end the wait.
     pub(super) async fn dead_letter<R: Receipt>(
         &self,
         mut failed: Failed<R>,
         key: Option<&str>,
+        aggregate: Option<&str>,
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
         let reason = failed.error.to_string();
         let DeadLetters::Destination(destination, route) = self.dead_letters.as_ref() else {
-            return self.store_dead_letter(failed, key, report).await;
+            return self.store_dead_letter(failed, key, aggregate, report).await;
         };
 
         let publish = self.dead_letter_publish(&failed.message, &reason, route.clone());
@@ -187,7 +195,7 @@ where
                 failed.error = ProcessError::Handler(format!(
                     "{reason}; dead-letter destination {destination_name} rejected the message: {why}"
                 ));
-                return self.store_dead_letter(failed, key, report).await;
+                return self.store_dead_letter(failed, key, aggregate, report).await;
             }
             Outcome::Failed(FailedAnswer { reason: why, .. }) | Outcome::Refused { reason: why, .. } => {
                 self.report_news(&News::NotDead { key, why });
@@ -212,12 +220,16 @@ where
         &self,
         failed: Failed<R>,
         key: Option<&str>,
+        aggregate: Option<&str>,
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
-        let letter = DeadLetterFacts::of(&failed, key);
-        match failed.record_dead(self.inbox.store(), &self.name, key).await {
+        let letter =
+            DeadLetterFacts { keeps_place: aggregate.is_some(), ..DeadLetterFacts::of(&failed, key) };
+        // Such a row is no longer leased, so its receipt has nothing left to acknowledge.
+        let keeps_row = letter.keeps_place && failed.refusals().is_some();
+        match failed.record_dead(self.inbox.store(), &self.name, key, aggregate).await {
             Ok(ack) => {
-                self.record_dead_letter(letter, ack.is_ok(), report).await;
+                self.record_dead_letter(letter, ack.is_ok() || keeps_row, report).await;
                 Ok(())
             }
             Err((failed, error)) => {
@@ -234,9 +246,11 @@ where
         is_acknowledged: bool,
         report: &mut Report,
     ) {
-        let DeadLetterFacts { message, key, reason, may_have_copy } = letter;
+        let DeadLetterFacts { message, key, reason, may_have_copy, keeps_place } = letter;
         self.surroundings.tell_about(message.id.as_deref(), &News::Dead { key, reason: &reason });
-        if may_have_copy {
+        if may_have_copy && keeps_place {
+            self.withdraw_blocking(&message, key);
+        } else if may_have_copy {
             self.remove_copy(&message, key).await;
         }
         self.attribution().forget_delivery(DeliveryIdentity::new(&message, key).hash);

@@ -18,7 +18,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::attribution::{BatchRound, CircuitReport, DeliveryAdmission, DeliveryIdentity, Probing, type_of};
-use super::order::{awaited_aggregate, held_aggregate};
 use super::worker::{Report, RetryPlan, Worker};
 use super::{AnyReceipt, News, WorkerContext, attempts};
 use crate::delivery::{Message, Receipt};
@@ -55,7 +54,7 @@ where
         let mut admitted_aggregates = BTreeSet::new();
         let now = self.surroundings.now();
         for unit in units {
-            let aggregate = awaited_aggregate(&unit);
+            let aggregate = self.order.awaited_by(&unit);
             let admission = if aggregate.as_ref().is_some_and(|it| admitted_aggregates.contains(it)) {
                 // Parking this delivery would put it ahead of the admitted one.
                 DeliveryAdmission::Tried
@@ -126,8 +125,9 @@ where
         let mut failed = self.with_attempt_number(failed, Some(&operation.key));
         if failed.cause == FailureOrigin::BeforeCutoff {
             // The event is older than the last marker purge, so it may have been applied before. Always use
-            // the dead-letter table: an operator can release the message only from there.
-            return self.store_dead_letter(failed, Some(&operation.key), report).await.err();
+            // the dead-letter table: an operator can release the message only from there. It has not failed, and so
+            // holds back nothing.
+            return self.store_dead_letter(failed, Some(&operation.key), None, report).await.err();
         }
 
         let attempt = failed.message.delivery_count;
@@ -135,7 +135,7 @@ where
         if matches!(failed.error, ProcessError::Gap { .. }) {
             let left = self.attribution().remaining_gap_wait(self.settings.gap_wait, now);
             if overdue && left.is_zero() && !Safeguard::GapEnds.is_disabled_by_test() {
-                return self.dead_letter_or_retry(failed, operation, report).await;
+                return self.dead_letter_or_retry(failed, operation, None, report).await;
             }
             return self.postpone_delivery(failed, operation, self.plan_for_gap(attempt), report).await;
         }
@@ -152,7 +152,8 @@ where
 
         let plan = match verdict {
             FailureVerdict::Poison if is_last_attempt && handler_failed => {
-                return self.dead_letter_or_retry(failed, operation, report).await;
+                let aggregate = self.order.held_by_dead_letter(&failed, Some(operation));
+                return self.dead_letter_or_retry(failed, operation, aggregate.as_deref(), report).await;
             }
             FailureVerdict::Poison | FailureVerdict::Undecided if !is_last_attempt && handler_failed => {
                 self.plan_for_retry(attempt)
@@ -234,14 +235,15 @@ where
         if verdict == FailureVerdict::Poison { FailureVerdict::Undecided } else { verdict }
     }
 
-    /// Dead-letters the delivery. If that fails, schedules another attempt instead.
+    /// Dead-letters the delivery, which then holds back `aggregate`. If that fails, schedules another attempt instead.
     pub(super) async fn dead_letter_or_retry<R: Receipt>(
         &self,
         failed: Failed<R>,
         operation: &Operation,
+        aggregate: Option<&str>,
         report: &mut Report,
     ) -> Option<Failed<R>> {
-        let failed = self.dead_letter(failed, Some(&operation.key), report).await.err()?;
+        let failed = self.dead_letter(failed, Some(&operation.key), aggregate, report).await.err()?;
         let attempt = failed.message.delivery_count;
         let early = matches!(failed.error, ProcessError::Gap { .. });
         let plan = if early { self.plan_for_gap(attempt) } else { self.plan_for_retry(attempt) };
@@ -289,7 +291,8 @@ where
             | ParkReason::Retry
             | ParkReason::Gap
             | ParkReason::Requeued
-            | ParkReason::Behind => {}
+            | ParkReason::Behind
+            | ParkReason::Dead => {}
         }
 
         let detail = failed.error.to_string();
@@ -305,7 +308,7 @@ where
                 // so it ends at that limit too.
                 let is_exhausted = counted >= self.settings.attempts_max && plan.reason != ParkReason::Retry;
                 let failed = if is_exhausted {
-                    self.dead_letter(failed, Some(key), report).await.err()?
+                    self.dead_letter(failed, Some(key), None, report).await.err()?
                 } else {
                     failed
                 };
@@ -332,7 +335,7 @@ where
         let detail = failed.error.to_string();
         let message = Message::default();
         let key = operation.map(|operation| operation.key.as_str());
-        let aggregate = operation.and_then(|operation| held_aggregate(&failed, operation));
+        let aggregate = self.order.held_by(&failed, operation);
         let delivery = ParkDelivery {
             consumer: &self.name,
             business_key: key,
@@ -357,11 +360,12 @@ where
             self.attempts().forget(&key);
         }
 
-        report.totals.parked += 1;
-        // Parking a delivery again ends its lease, so its receipt has nothing left to acknowledge.
-        report.totals.receipts_lost += u64::from(acknowledged.is_err() && !was_parked);
+        report.count_parked(&acknowledged, was_parked);
+        if let Some(aggregate) = &aggregate {
+            report.freed.remove(aggregate);
+        }
         // The regular poll finds a delivery that waits for longer, and there may be thousands.
-        if !matches!(plan.reason, ParkReason::Held | ParkReason::Behind) || plan.delay <= HELD_FOR {
+        if plan.reason != ParkReason::Held || plan.delay <= HELD_FOR {
             self.surroundings.wake_parked();
         }
         Ok(())

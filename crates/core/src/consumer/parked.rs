@@ -25,6 +25,7 @@ pub struct ParkedReceipt<S> {
     until: Monotonic,
     /// Number of earlier failed attempts.
     refusals: u32,
+    age: Duration,
 }
 
 /// Why a delivery was parked, and whether its wait has timed out.
@@ -57,9 +58,9 @@ impl<R, S: Parking> AnyReceipt<R, S> {
 
     /// Wraps a parked delivery whose lease expires at `until`.
     pub fn from_parked(store: Arc<S>, parked: ParkedDelivery, until: Monotonic) -> (Delivery<Self>, Wait) {
-        let ParkedDelivery { id, lease_token, reason, overdue, message } = parked;
+        let ParkedDelivery { id, lease_token, reason, overdue, age, message } = parked;
         let refusals = message.delivery_count.saturating_sub(1);
-        let receipt = Self::Parked(ParkedReceipt { store, id, lease_token, reason, until, refusals });
+        let receipt = Self::Parked(ParkedReceipt { store, id, lease_token, reason, until, refusals, age });
         (Delivery { message, receipt }, Wait { reason, overdue })
     }
 
@@ -162,5 +163,9 @@ impl<R: Receipt, S: Parking> Receipt for AnyReceipt<R, S> {
             #[cfg(feature = "mutants")]
             Self::Spent => None,
         }
+    }
+
+    fn parked_for(&self) -> Duration {
+        if let Self::Parked(parked) = self { parked.age } else { Duration::ZERO }
     }
 }

@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crate::consumer::Wait;
-use crate::consumer::order::AGGREGATE_ID;
-use crate::delivery::Message;
+use crate::consumer::order::{AGGREGATE_ID, is_sequential};
+use crate::delivery::{Delivery, Message};
 use crate::inbox::Unit;
 use crate::operation::Operation;
 use crate::ports::ParkReason;
@@ -33,9 +33,16 @@ pub struct Bounds {
 }
 
 #[derive(Debug)]
+enum Entry<R, H> {
+    Valid(Unit<R, H>),
+    /// A message that cannot be parsed, with the reason.
+    Invalid(Delivery<R>, String),
+}
+
+#[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts, not states")]
 struct WaitingUnit<R, H> {
-    unit: Unit<R, H>,
+    entry: Entry<R, H>,
     /// The delivery failed before, so it runs alone and cannot roll back another batch.
     suspect: bool,
     /// The wait for the previous version of its aggregate has timed out.
@@ -54,6 +61,8 @@ pub struct Batch<R, H> {
     pub lane: usize,
     /// The deliveries, in order.
     pub units: Vec<Unit<R, H>>,
+    /// In place of units, a message that cannot be parsed, with the reason.
+    pub invalid: Option<(Delivery<R>, String)>,
     /// Whether to read the markers before the transaction, because duplicates are likely.
     pub look_first: bool,
     /// Whether the batch is a single delivery whose wait for an earlier version has timed out.
@@ -75,6 +84,8 @@ pub struct Course {
 struct WorkerQueue<R, H> {
     waiting: VecDeque<WaitingUnit<R, H>>,
     busy: bool,
+    /// Whether the running batch has deliveries that have waited behind others.
+    catches_up: bool,
     /// Maximum size of the next batch.
     target: usize,
     /// Moving average of the share of duplicates.
@@ -94,6 +105,7 @@ impl<R, H> WorkerQueues<R, H> {
         let queue = || WorkerQueue {
             waiting: VecDeque::new(),
             busy: false,
+            catches_up: false,
             target: bounds.rows,
             duplicate_share: 0.0,
         };
@@ -105,17 +117,30 @@ impl<R, H> WorkerQueues<R, H> {
     /// aggregate (`Behind`), or an operator's requeue.
     pub fn accept(&mut self, unit: Unit<R, H>, wait: Option<Wait>) {
         let message = &unit.delivery.message;
-        let affinity = affinity(&unit.operation, message).to_owned();
+        let affinity = affinity(Some(&unit.operation), message).to_owned();
         let redelivered = message.redelivered || message.delivery_count > 1;
         let overdue = wait.is_some_and(|wait| wait.reason == ParkReason::Gap && wait.overdue);
         let suspect = overdue
             || wait.is_some_and(|wait| match wait.reason {
                 ParkReason::Retry => true,
                 ParkReason::Held | ParkReason::Behind => message.delivery_count > 1,
-                ParkReason::Gap | ParkReason::Requeued => false,
+                ParkReason::Gap | ParkReason::Requeued | ParkReason::Dead => false,
             });
         let catches_up = wait.is_some_and(|wait| wait.reason == ParkReason::Behind);
-        self.push(&affinity, WaitingUnit { unit, suspect, overdue, redelivered, catches_up });
+        self.push(
+            &affinity,
+            WaitingUnit { entry: Entry::Valid(unit), suspect, overdue, redelivered, catches_up },
+        );
+    }
+
+    /// Appends a message that cannot be parsed, so that it is parked before the later messages of its aggregate run.
+    pub fn accept_invalid(&mut self, delivery: Delivery<R>, reason: String) {
+        let affinity = affinity(None, &delivery.message).to_owned();
+        let entry = Entry::Invalid(delivery, reason);
+        self.push(
+            &affinity,
+            WaitingUnit { entry, suspect: true, overdue: false, redelivered: false, catches_up: false },
+        );
     }
 
     fn push(&mut self, affinity: &str, waiting: WaitingUnit<R, H>) {
@@ -155,11 +180,15 @@ impl<R, H> WorkerQueues<R, H> {
         let queue = &mut self.queues[index];
 
         let mut units = Vec::with_capacity(queue.target.min(queue.waiting.len()));
+        let mut invalid = None;
         let mut bytes = 0;
         let mut redelivered = false;
         let mut overdue = false;
         while let Some(next) = queue.waiting.front() {
-            let size = next.unit.delivery.message.body.len();
+            let size = match &next.entry {
+                Entry::Valid(unit) => unit.delivery.message.body.len(),
+                Entry::Invalid(..) => 0,
+            };
             let rows_max = if next.catches_up { self.bounds.rows } else { queue.target };
             let fits = units.len() < rows_max && bytes + size <= bytes_max && !next.suspect;
             if !units.is_empty() && !fits {
@@ -171,7 +200,11 @@ impl<R, H> WorkerQueues<R, H> {
             redelivered |= next.redelivered;
             let alone = next.suspect;
             overdue = next.overdue;
-            units.push(next.unit);
+            queue.catches_up |= next.catches_up;
+            match next.entry {
+                Entry::Valid(unit) => units.push(unit),
+                Entry::Invalid(delivery, reason) => invalid = Some((delivery, reason)),
+            }
             if alone {
                 break;
             }
@@ -179,20 +212,24 @@ impl<R, H> WorkerQueues<R, H> {
 
         queue.busy = true;
         let look_first = redelivered || queue.duplicate_share > DUPLICATE_SHARE_TO_PREREAD;
-        Some(Batch { lane: index, units, look_first, overdue })
+        Some(Batch { lane: index, units, invalid, look_first, overdue })
     }
 
     /// Marks a queue as idle, and adjusts its batch size to the statistics of the finished batch.
     pub fn finished(&mut self, queue: usize, course: Course) {
         let queue = &mut self.queues[queue];
         queue.busy = false;
+        let has_caught_up = std::mem::take(&mut queue.catches_up);
         if course.rows == 0 {
             return;
         }
         let share = |part: usize| f64::from(u32::try_from(part).unwrap_or(u32::MAX)) / rows(course.rows);
         // An exponential moving average, in which the latest batch has a weight of one fifth.
         queue.duplicate_share = queue.duplicate_share.mul_add(0.8, 0.2 * share(course.repeats));
-        if share(course.refused) > FAILURE_SHARE_TO_SHRINK && course.rows > BATCH_ROWS_MIN {
+        if has_caught_up {
+            // The aggregate's new messages are parked until none waits, so they must come slower than the others go.
+            queue.target = BATCH_ROWS_MIN.min(self.bounds.rows);
+        } else if share(course.refused) > FAILURE_SHARE_TO_SHRINK && course.rows > BATCH_ROWS_MIN {
             queue.target = (queue.target / 2).max(BATCH_ROWS_MIN.min(self.bounds.rows));
         } else if course.refused == 0 {
             queue.target = (queue.target * 2).min(self.bounds.rows);
@@ -200,18 +237,24 @@ impl<R, H> WorkerQueues<R, H> {
     }
 
     /// Removes and returns all queued deliveries.
-    pub fn drain(&mut self) -> Vec<Unit<R, H>> {
-        self.queues.iter_mut().flat_map(|queue| queue.waiting.drain(..)).map(|waiting| waiting.unit).collect()
+    pub fn drain(&mut self) -> Vec<Delivery<R>> {
+        let delivery = |waiting: WaitingUnit<R, H>| match waiting.entry {
+            Entry::Valid(Unit { delivery, .. }) | Entry::Invalid(delivery, _) => delivery,
+        };
+        self.queues.iter_mut().flat_map(|queue| queue.waiting.drain(..)).map(delivery).collect()
     }
 }
 
-/// Returns the key that selects a delivery's queue: the guard's aggregate, the event's aggregate, the record's
-/// key, or else the business key, so that duplicates never wait for each other's marker lock.
-fn affinity<'a>(operation: &'a Operation, message: &'a Message) -> &'a str {
-    if let Some(guard) = &operation.guard {
-        return &guard.aggregate;
-    }
-    message.header(AGGREGATE_ID).or_else(|| message.key()).unwrap_or(&operation.key)
+/// Returns the key that selects a delivery's queue: its aggregate, as in `order.rs`, or else the business key, so that
+/// duplicates never wait for each other's marker lock.
+fn affinity<'a>(operation: Option<&'a Operation>, message: &'a Message) -> &'a str {
+    let of_event = message.header(AGGREGATE_ID).filter(|id| !id.is_empty() && !is_sequential(operation));
+    let of_guard = operation.and_then(|it| it.guard.as_ref()).map(|guard| guard.aggregate.as_str());
+    of_event
+        .or(of_guard)
+        .or_else(|| message.key())
+        .or(operation.map(|it| it.key.as_str()))
+        .unwrap_or_default()
 }
 
 fn rows(count: usize) -> f64 {
@@ -221,7 +264,7 @@ fn rows(count: usize) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::delivery::{Delivery, Position};
+    use crate::delivery::Position;
     use crate::guard::{Guard, Step};
     use bytes::Bytes;
 
@@ -233,9 +276,10 @@ mod tests {
     }
 
     fn waiting(key: &str, bytes: usize) -> WaitingUnit<(), ()> {
-        let message = Message { body: Bytes::from(vec![b'x'; bytes]), ..Message::default() };
+        let body = Bytes::from(vec![b'x'; bytes]);
+        let message = Message { id: Some(key.into()), body, ..Message::default() };
         WaitingUnit {
-            unit: unit(key, message),
+            entry: Entry::Valid(unit(key, message)),
             suspect: false,
             overdue: false,
             redelivered: false,
@@ -387,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn the_queue_is_chosen_by_guard_then_aggregate_then_key() {
+    fn the_queue_is_chosen_by_aggregate_then_guard_then_key() {
         let guard = Guard { aggregate: "order:1".into(), step: Step::ApplyIfNewer { version: 1 } };
         let plain = Operation { key: "k".into(), ..Operation::default() };
         let guarded = Operation { guard: Some(guard), ..plain.clone() };
@@ -397,10 +441,24 @@ mod tests {
         message.set_record(Some("other".into()), Position::new(0, 0));
         foreign.set_record(Some("user-7".into()), Position::new(0, 0));
 
-        assert_eq!(affinity(&plain, &foreign), "user-7");
-        assert_eq!(affinity(&guarded, &message), "order:1");
-        assert_eq!(affinity(&plain, &message), "42");
-        assert_eq!(affinity(&plain, &Message::default()), "k");
+        assert_eq!(affinity(Some(&plain), &foreign), "user-7");
+        assert_eq!(affinity(Some(&guarded), &message), "42");
+        assert_eq!(affinity(Some(&guarded), &foreign), "order:1");
+        assert_eq!(affinity(None, &message), "42");
+        assert_eq!(affinity(Some(&plain), &Message::default()), "k");
+    }
+
+    #[test]
+    fn an_invalid_message_runs_alone_and_in_its_turn() {
+        let mut queues = one_queue(&["a"]);
+        queues.accept_invalid(Delivery { message: Message::default(), receipt: () }, "no key".into());
+        queues.push("b", waiting("b", 1));
+
+        for (expected, is_invalid) in [(&["a"][..], false), (&[], true), (&["b"], false)] {
+            let batch = queues.take(true).unwrap();
+            assert_eq!((&keys(&batch)[..], batch.invalid.is_some()), (expected, is_invalid));
+            queues.finished(batch.lane, Course::default());
+        }
     }
 
     fn filled(counts: &[usize]) -> WorkerQueues<(), ()> {
@@ -462,7 +520,7 @@ mod tests {
         queues.take(false).unwrap();
         queues.push("f", waiting("f", 1));
 
-        let drained: Vec<String> = queues.drain().into_iter().map(|unit| unit.operation.key).collect();
+        let drained: Vec<String> = queues.drain().into_iter().filter_map(|it| it.message.id).collect();
 
         assert_eq!(drained, ["e", "f"]);
         assert!(queues.drain().is_empty());

@@ -75,7 +75,12 @@ where
                 ConflictPolicy::DeadLetter => {
                     let failed = committed.refuse("conflict: same business key, different content");
                     return self
-                        .dead_letter_or_retry(self.with_attempt_number(failed, Some(key)), operation, report)
+                        .dead_letter_or_retry(
+                            self.with_attempt_number(failed, Some(key)),
+                            operation,
+                            None,
+                            report,
+                        )
                         .await;
                 }
                 ConflictPolicy::Stop => {

@@ -6,6 +6,7 @@
 //! A delivery that *stays with the broker* is returned instead of parked after a failure, either to keep the order
 //! of its queue or because the broker counts the attempts.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -13,8 +14,9 @@ use super::attempts::{self, Attempts};
 use super::attribution::{Attribution, CircuitReport};
 #[cfg(feature = "mutants")]
 use super::mutants;
-use super::order::{Unfinished, awaited_aggregate, held_aggregate};
+use super::order::ConsumerOrder;
 use super::pacing::RetryBudget;
+use super::turns::Unfinished;
 use super::{AnyReceipt, Batch, ConsumerSettings, ConsumerTotals, Course, DeadLetters, News, WorkerContext};
 use crate::delivery::{Delivery, Message, Receipt};
 use crate::filter::{DuplicateFilter, Hint};
@@ -58,6 +60,10 @@ pub struct Worker<S, D, F, E> {
     pub settings: ConsumerSettings,
     /// The host process's clock, timers and logging.
     pub surroundings: E,
+    /// The order that the consumer keeps.
+    pub order: ConsumerOrder,
+    /// The names of all consumers of its queue, whose deliveries share one order.
+    pub queue_consumers: Vec<String>,
     /// Failed attempts of the deliveries that could not be parked.
     attempts: Mutex<Attempts>,
     /// Recent results, which show whether a message or an outage causes a failure, and the circuit breakers.
@@ -68,12 +74,14 @@ pub struct Worker<S, D, F, E> {
 }
 
 /// The result of a batch.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Report {
     /// The batch's contribution to the consumer's counters.
     pub totals: ConsumerTotals,
     /// Statistics for sizing the next batch.
     pub course: Course,
+    /// The aggregates in which a parked delivery may have ended, so that it may be the next one's turn.
+    pub freed: BTreeSet<String>,
 }
 
 impl<S, D, F, E> Worker<S, D, F, E>
@@ -96,6 +104,8 @@ where
         let attempts = Mutex::new(Attempts::default());
         let attribution = Mutex::new(Attribution::new(surroundings.now()));
         Self {
+            order: ConsumerOrder::default(),
+            queue_consumers: vec![name.clone()],
             name,
             inbox,
             dead_letters,
@@ -116,6 +126,12 @@ where
         self
     }
 
+    /// Sets the order that the consumer keeps, and the names of all consumers of its queue.
+    #[must_use]
+    pub fn with_order(self, order: ConsumerOrder, queue_consumers: Vec<String>) -> Self {
+        Self { order, queue_consumers, ..self }
+    }
+
     /// Returns when to lease the next few parked deliveries, if so many retries fail that they must be paced.
     pub fn next_retry_at(&self) -> Option<Monotonic> {
         self.retry_budget().retry_at(self.surroundings.now())
@@ -134,18 +150,19 @@ where
         &self,
         batch: Batch<AnyReceipt<R, S>, H>,
     ) -> Report {
+        if let Some((delivery, reason)) = batch.invalid {
+            return self.refuse(delivery, reason).await;
+        }
+
         let mut report = Report::default();
         report.course.rows = batch.units.len();
         report.totals.batches = 1;
         let is_parked = |unit: &&Unit<AnyReceipt<R, S>, H>| unit.delivery.receipt.parked_row().is_some();
         let retries = batch.units.iter().filter(is_parked).count();
-        let may_end_a_wait =
-            batch.units.iter().filter(is_parked).any(|unit| awaited_aggregate(unit).is_some());
+        report.freed =
+            batch.units.iter().filter(is_parked).flat_map(|it| self.order.awaited_names(it)).collect();
         let began = self.surroundings.now();
         self.process_batch(batch, &mut report).await;
-        if may_end_a_wait {
-            self.surroundings.wake_parked();
-        }
         // `refused` counts the failures of all deliveries, and only those of parked ones are charged.
         self.charge_retries(retries.min(report.course.refused), began);
         self.refresh_parked_count().await;
@@ -267,7 +284,7 @@ where
             // The earlier deliveries are settled first, because a broker that keeps an order expects that.
             self.acknowledge_all(std::mem::take(&mut unacknowledged), report).await;
 
-            let held = result.as_ref().err().and_then(|failed| held_aggregate(failed, &operation));
+            let held = result.as_ref().err().and_then(|failed| self.order.held_by(failed, Some(&operation)));
             let result = match result {
                 // Only an aggregate's first failure counts, because the later deliveries did not have their turn.
                 Err(failed) if unfinished.has_stopped(held.as_deref()) => {
@@ -305,7 +322,7 @@ where
             unfinished.in_memory.extend(kept.map(|failed| (failed, operation, handler)));
         }
         self.acknowledge_all(unacknowledged, report).await;
-        unfinished.append(later);
+        unfinished.append(later, &self.order);
         unfinished
     }
 
@@ -356,7 +373,7 @@ where
                 // The message still fails and is too large to park.
                 Err((failed, StoreError::Data(_))) => {
                     match self
-                        .dead_letter(self.with_attempt_number(failed, Some(key)), Some(key), report)
+                        .dead_letter(self.with_attempt_number(failed, Some(key)), Some(key), None, report)
                         .await
                     {
                         Ok(()) => continue,
@@ -400,7 +417,7 @@ where
                 Hint::Repeat | Hint::Contradiction => true,
             };
             // A hint may be wrong, so it must not move a delivery behind later ones of its aggregate.
-            let aggregate = awaited_aggregate(&unit);
+            let aggregate = self.order.awaited_by(&unit);
             if is_likely_duplicate && aggregate.is_none() {
                 likely_duplicates.push(unit);
             } else {

@@ -82,9 +82,12 @@ pub(super) fn pushed(
 
     NewEvent {
         id: Some(EventId::stored(id)),
-        // With its own aggregate type, a failing push does not block the original aggregate in ordered mode.
+        // With the consumer in its aggregate type, a failing push blocks neither the original aggregate nor another consumer.
         aggregate: Aggregate {
-            kind: Some(consumer.clone()),
+            kind: Some(format!(
+                "{consumer}/{}",
+                header(message, "consign-aggregate-type").unwrap_or_default()
+            )),
             id: header(message, "consign-aggregate-id").or(key_as_aggregate).map(str::to_owned),
             version: None,
         },

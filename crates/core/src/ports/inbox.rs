@@ -180,6 +180,8 @@ pub struct DeadDelivery<'a> {
     pub message: &'a Message,
     /// Why the delivery was dead-lettered.
     pub reason: &'a str,
+    /// The aggregate whose later deliveries wait for this dead letter. It then also gets a row as [`ParkReason::Dead`].
+    pub aggregate: Option<&'a str>,
 }
 
 /// Why a delivery is parked.
@@ -195,11 +197,23 @@ pub enum ParkReason {
     Held,
     /// The delivery has not failed, and waits for an earlier parked delivery of its aggregate.
     Behind,
+    /// The delivery is a dead letter. Its row only keeps its place in its aggregate, until an operator ends the wait.
+    Dead,
 }
 
-/// How long after it was first parked a failed delivery holds back its aggregate. The wait must end, because the
-/// delivery may depend on a later one.
-pub const HOLD_BACK_MAX: Duration = Duration::from_mins(15);
+/// The delay of a delivery that is parked as [`ParkReason::Behind`] or [`ParkReason::Dead`], which no time makes due.
+pub const NEVER_DUE: Duration = Duration::from_hours(100 * 365 * 24);
+
+/// A search for the deliveries whose wait behind earlier ones has ended; see [`Parking::followers_in_turn`].
+#[derive(Clone, Copy, Debug)]
+pub struct FollowerSearch<'a> {
+    /// The consumer whose deliveries are wanted.
+    pub consumer: &'a str,
+    /// All consumers of its queue, whose deliveries share one order.
+    pub consumers: &'a [String],
+    /// `None` searches all aggregates, which reads every waiting delivery.
+    pub aggregates: Option<&'a [String]>,
+}
 
 /// A parked delivery that holds back the later deliveries of its aggregate; see [`Parking::holders`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -247,6 +261,8 @@ pub struct ParkedDelivery {
     /// Whether the delay has elapsed, which ends the wait for a gap. False while an earlier version of the
     /// aggregate is parked for a reason other than a gap.
     pub overdue: bool,
+    /// The time since the delivery was first parked.
+    pub age: Duration,
     /// The message; its delivery count is the number of attempts so far plus one.
     pub message: Message,
 }
@@ -258,9 +274,18 @@ pub trait Parking: Send + Sync {
     /// attempts and delay, and ends any lease on it.
     fn park(&self, parked: &ParkDelivery<'_>) -> impl Future<Output = Result<(), StoreError>> + Send;
 
-    /// Leases up to `limit` deliveries whose delay has elapsed or whose version is next, oldest first. Also leases
-    /// those that are parked as [`ParkReason::Behind`], in the order of their ids, unless an earlier
-    /// [holder](Self::holders) of their aggregate has failed or is leased. Skips rows that are locked or leased.
+    /// Parks several deliveries of one consumer, in their order. After an error, some of them may be parked.
+    fn park_all(&self, all: &[ParkDelivery<'_>]) -> impl Future<Output = Result<(), StoreError>> + Send {
+        async move {
+            for parked in all {
+                self.park(parked).await?;
+            }
+            Ok(())
+        }
+    }
+
+    /// Leases up to `limit` deliveries whose delay has elapsed or whose version is next, oldest first. Skips rows that
+    /// are locked or leased.
     fn due(
         &self,
         consumer: &str,
@@ -268,15 +293,32 @@ pub trait Parking: Send + Sync {
         lease: Duration,
     ) -> impl Future<Output = Result<Vec<ParkedDelivery>, StoreError>> + Send;
 
-    /// Returns the parked deliveries that hold back these aggregates: each leased one, and the first of the others.
-    ///
-    /// A delivery that waits [behind](ParkReason::Behind) another holds back its aggregate. A failed one does so for
-    /// [`HOLD_BACK_MAX`], and afterwards only while its retry is due, so that the order outlasts a long stop.
+    /// Leases up to `limit` deliveries that are parked as [`ParkReason::Behind`], in the order of their ids. It leaves
+    /// those behind a row that is leased, has another reason, or belongs to another consumer.
+    fn followers_in_turn(
+        &self,
+        search: FollowerSearch<'_>,
+        limit: u32,
+        lease: Duration,
+    ) -> impl Future<Output = Result<Vec<ParkedDelivery>, StoreError>> + Send;
+
+    /// Returns the parked deliveries of `consumers` that hold back these aggregates: each leased one, and the first of
+    /// the others.
     fn holders(
         &self,
-        consumer: &str,
+        consumers: &[String],
         aggregates: &[&str],
     ) -> impl Future<Output = Result<Vec<Holder>, StoreError>> + Send;
+
+    /// Returns those of the aggregates that have [holders](Self::holders). Every batch asks this, so the cost must not
+    /// grow with the number of waiting deliveries.
+    fn held_aggregates(
+        &self,
+        consumers: &[String],
+        aggregates: &[&str],
+    ) -> impl Future<Output = Result<Vec<String>, StoreError>> + Send {
+        async move { Ok(self.holders(consumers, aggregates).await?.into_iter().map(|it| it.aggregate).collect()) }
+    }
 
     /// Deletes processed deliveries, except those whose lease was lost to another process. Returns how many it has deleted.
     fn unpark(
@@ -311,8 +353,8 @@ pub trait Parking: Send + Sync {
         async { Ok(false) }
     }
 
-    /// Counts the consumer's parked deliveries, up to `limit`. Optional: with `None`, each process counts only the
-    /// deliveries that it parks.
+    /// Counts the consumer's parked deliveries that wait for a retry, up to `limit`. Optional: with `None`, each process
+    /// counts only the deliveries that it parks.
     fn count_parked(
         &self,
         consumer: &str,
@@ -406,8 +448,19 @@ pub trait InboxStore: Send + Sync {
         async { Ok(()) }
     }
 
-    /// Stores a dead letter and commits.
+    /// Stores a dead letter and commits. It holds back nothing if its message cannot be parked.
     fn record_dead(&self, dead: &DeadDelivery<'_>) -> impl Future<Output = Result<(), StoreError>> + Send;
+
+    /// Acquires or renews the lease on `subject` for `duration`. Returns false if another holder has it.
+    fn hold(
+        &self,
+        subject: &str,
+        holder: &str,
+        duration: Duration,
+    ) -> impl Future<Output = Result<bool, StoreError>> + Send {
+        let _ = (subject, holder, duration);
+        async { Ok(true) }
+    }
 
     /// Shows a problem to operators for `duration`, in place of the last one of its kind from the same `reporter`.
     fn report_problem(

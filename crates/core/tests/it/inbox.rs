@@ -283,7 +283,7 @@ fn a_dead_letter_leaves_the_broker_only_after_its_record_is_committed() {
 
     run(async {
         let failed = process(&memory, &operation("k", 1), refused()).await.unwrap_err();
-        failed.record_dead(&memory, "points-award", Some("k")).await.unwrap().unwrap();
+        failed.record_dead(&memory, "points-award", Some("k"), None).await.unwrap().unwrap();
     });
 
     assert_eq!(memory.dead(), ["points-award k: 0 rows matched, not 1"]);
@@ -297,7 +297,7 @@ fn a_dead_delivery_that_cannot_be_recorded_keeps_its_receipt() {
 
     run(async {
         let failed = Failed::refused(delivery(&memory), "not JSON");
-        let (failed, error) = failed.record_dead(&memory, "points-award", None).await.unwrap_err();
+        let (failed, error) = failed.record_dead(&memory, "points-award", None, None).await.unwrap_err();
         assert_eq!(error, down());
         failed.retry(std::time::Duration::ZERO).await.unwrap();
     });

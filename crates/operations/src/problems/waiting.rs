@@ -6,7 +6,6 @@ use std::time::Duration;
 use consign_config::{Config, Reads};
 use consign_core::failure::FailureReason;
 use consign_core::finding::{Severity, counted};
-use consign_core::ports::HOLD_BACK_MAX;
 use consign_core::printed::{shell_operand, shell_option};
 
 use super::causes::Symptom;
@@ -138,14 +137,6 @@ pub(crate) fn stuck_messages(group: &Group, truncated: bool) -> Option<RuntimePr
     let consumer = group.target.as_deref().unwrap_or_default();
     let problem =
         describe("messages-parked", Subject::Consumer(consumer.into()), group, "message", truncated);
-    let overtaken = if group.age >= HOLD_BACK_MAX {
-        format!(
-            "; after {} minutes, a failed message no longer holds back its aggregate",
-            HOLD_BACK_MAX.as_secs() / 60
-        )
-    } else {
-        String::new()
-    };
 
     // *Held* messages have failed while no other succeeded. Their attempts do not count, so they can wait for ever.
     if group.cause == Cause::Held {
@@ -156,7 +147,7 @@ pub(crate) fn stuck_messages(group: &Group, truncated: bool) -> Option<RuntimePr
             ("deliveries-held", Severity::Error)
         };
         let fix = format!(
-            "fix the cause, and the consumer retries by itself; {}{overtaken}",
+            "fix the cause, and the consumer retries by itself; {}",
             skip_advice(consumer, group.count)
         );
         return Some(RuntimeProblem { code, severity, ..problem }.with_fix(fix));
@@ -170,8 +161,6 @@ pub(crate) fn stuck_messages(group: &Group, truncated: bool) -> Option<RuntimePr
              order; {}",
             skip_advice(consumer, 1)
         )
-    } else if group.cause == Cause::Failed {
-        format!("{retry}{overtaken}")
     } else {
         retry.to_owned()
     };

@@ -192,10 +192,10 @@ pub fn effect(
 }
 
 pub fn parked(lines: &mut TraceLines<'_>, stage: (Handoff, &str), parked: &TracedParked) {
-    let text = format!(
-        "the message is stored for a retry at the time shown: {}; attempts so far: {}",
-        parked.detail, parked.attempts
-    );
+    let purpose =
+        if parked.due_at.is_some() { "for a retry at the time shown" } else { "until it is its turn" };
+    let text =
+        format!("the message is stored {purpose}: {}; attempts so far: {}", parked.detail, parked.attempts);
     lines.fact(stage, Evidence::Missing, parked.due_at.as_ref(), text);
 }
 

@@ -17,7 +17,7 @@ use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::flag::Flag;
 use crate::inbox::record::WHOLE_PAYLOAD;
-use crate::inbox::{Inbox, cutoff, parking};
+use crate::inbox::{Inbox, cutoff, parking, places};
 use crate::operators::audit;
 use crate::operators::criteria::{Criteria, EXAMINED_MAX, Page};
 use crate::operators::record::draft::{AuditDraft, ParkedDraft};
@@ -104,19 +104,17 @@ impl<D: Backend> Inbox<D> {
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let mut letters = lock_unresolved(session, &ids, BATCH_PAYLOAD_BYTES).await?;
-                letters.sort_by(|one, other| one.record.consumer.cmp(&other.record.consumer));
-                let go_together = |one: &LockedLetter, other: &LockedLetter| {
-                    one.record.consumer == other.record.consumer && one.is_whole() && other.is_whole()
-                };
-                for group in letters.chunk_by_mut(go_together) {
+                for group in groups(&mut letters) {
                     if group[0].is_whole() {
                         let drafts = draft_requeues(session, group).await?;
-                        parking::insert_all(session, &drafts).await?;
+                        let without_place = places::requeue(session, drafts).await?;
+                        parking::insert_all(session, &without_place).await?;
                         continue;
                     }
                     // Only one large payload is in memory at a time.
                     let mut whole = lock_unresolved(session, &[group[0].record.id], WHOLE_PAYLOAD).await?;
-                    for draft in draft_requeues(session, &mut whole).await? {
+                    let drafts = draft_requeues(session, &mut whole).await?;
+                    for draft in places::requeue(session, drafts).await? {
                         parking::insert(session, &draft).await?;
                     }
                 }
@@ -127,13 +125,23 @@ impl<D: Backend> Inbox<D> {
         unit.await
     }
 
-    /// Marks dead letters as discarded. Returns the ids of those that were unresolved.
+    /// Marks dead letters as discarded, which ends the waits behind them. Returns the ids of those that were unresolved.
     pub async fn discard_dead_deliveries(&self, ids: &[i64], audit: &Audit) -> Result<Vec<i64>, StoreError> {
         let audit = audit.clone();
         let ids = ids.to_vec();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let letters = lock_unresolved(session, &ids, 0).await?;
+                let mut letters = lock_unresolved(session, &ids, BATCH_PAYLOAD_BYTES).await?;
+                for group in groups(&mut letters) {
+                    let mut whole = Vec::new();
+                    if !group[0].is_whole() {
+                        whole = lock_unresolved(session, &[group[0].record.id], WHOLE_PAYLOAD).await?;
+                    }
+                    // A dead letter that has only a part of its message was never parked.
+                    let drafts = group.iter().chain(&whole).flat_map(|it| ParkedDraft::requeued(&it.record));
+                    let drafts: Vec<ParkedDraft> = drafts.collect();
+                    places::discard(session, &drafts).await?;
+                }
                 resolve(session, &letters, "discarded", &audit, "dead_delivery_discard").await
             }
             .boxed()
@@ -152,6 +160,15 @@ impl LockedLetter {
     fn is_whole(&self) -> bool {
         self.record.payload.len() as u64 == self.record.payload_bytes
     }
+}
+
+/// Groups the letters by consumer, and keeps their order. One whose payload was not read whole forms its own group.
+fn groups(letters: &mut [LockedLetter]) -> Vec<&mut [LockedLetter]> {
+    letters.sort_by(|one, other| one.record.consumer.cmp(&other.record.consumer));
+    let go_together = |one: &LockedLetter, other: &LockedLetter| {
+        one.record.consumer == other.record.consumer && one.is_whole() && other.is_whole()
+    };
+    letters.chunk_by_mut(go_together).collect()
 }
 
 async fn list(session: &mut Session<'_>, filter: &DeadFilter) -> Result<Vec<DeadDeliveryRecord>, UnitError> {

@@ -88,6 +88,19 @@ pub(super) async fn write_under_first_digests(
     Ok(is_written)
 }
 
+/// Like [`MessageRow::find`] for many messages. Returns what `read` takes from the row of each.
+pub(super) async fn find_all<T>(
+    session: &mut Session<'_>,
+    select: File,
+    consumer: &str,
+    identities: &[MessageIdentity],
+    read: fn(&Row) -> Result<T, sqlx::Error>,
+) -> Result<Vec<Option<T>>, UnitError> {
+    let rows = read_rows(session, select, consumer, &identities.iter().collect::<Vec<_>>()).await?;
+    let found = identities.iter().map(|identity| identity.find(&rows).map(|(_, row)| read(row)).transpose());
+    Ok(found.collect::<Result<_, _>>()?)
+}
+
 /// Reads the rows that have any digest of these messages.
 async fn read_rows(
     session: &mut Session<'_>,

@@ -13,7 +13,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use consign_core::delivery::Message;
 use consign_core::event::Headers;
-use consign_core::ports::{HOLD_BACK_MAX, Holder, ParkDelivery, ParkedDelivery, Parking, StoreError};
+use consign_core::ports::{
+    FollowerSearch, Holder, NEVER_DUE, ParkDelivery, ParkedDelivery, Parking, StoreError,
+};
 use futures_util::FutureExt;
 use uuid::Uuid;
 
@@ -22,6 +24,7 @@ use crate::driver::failure::with_migration_advice;
 use crate::driver::rendered::Sql;
 use crate::driver::session::{Bind, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::flag::Flag;
 use crate::inbox::Inbox;
 use crate::inbox::message_row::{MessageRow, write_under_first_digests};
 use crate::inbox::record::check_packet;
@@ -29,17 +32,73 @@ use crate::operators::record::draft::identity::MessageIdentity;
 use crate::operators::record::draft::{ParkedDraft, reason_of, reason_word};
 use crate::sql::{
     DEAD_DELIVERY_FIND, PARK, PARKED_ADOPT, PARKED_COUNT_OWN, PARKED_DELETE, PARKED_FETCH, PARKED_FIND,
-    PARKED_GIVE_BACK, PARKED_HOLDERS, PARKED_IN_TURN, PARKED_LEASE, PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE,
-    PARKED_SELECT, UNPARK,
+    PARKED_GIVE_BACK, PARKED_HELD_AGGREGATES, PARKED_HOLDERS, PARKED_IN_TURN, PARKED_LEASE, PARKED_LOCK,
+    PARKED_LOOK, PARKED_RELEASE, PARKED_SELECT, UNPARK,
 };
 use crate::table::headers;
-use crate::table::numbers::micros;
+use crate::table::numbers::{count, micros};
 
 /// The LIMIT in `parked_release.sql`. If that many messages were released, more may remain.
 const RELEASED_MAX: u64 = 1000;
 
 /// Maximum number of messages that one call leases, because their payloads are all in memory.
 const LEASED_MAX: u32 = 128;
+
+/// Each row that any time makes due is due within this.
+const EVER_DUE: Duration = Duration::from_secs(NEVER_DUE.as_secs() / 2);
+
+/// Larger messages are parked one to a statement, after a check of the server's packet limit.
+const BATCHED_BYTES_MAX: usize = 64 * 1024;
+
+impl<D: Backend> Inbox<D> {
+    /// Binds the consumers and aggregates of a statement that looks up each aggregate.
+    fn of_aggregates(&self, text: &Sql, consumers: &[String], aggregates: &[impl AsRef<str>]) -> Query {
+        let select = query(text).cases("consumers", consumers).list("keys", aggregates.iter().map(AsRef::as_ref));
+        if self.store().dialect().arrays { select.with_columns() } else { select }
+    }
+
+    /// Counts up to `limit` of the rows that are due `within` this time.
+    async fn count_due(
+        &self,
+        consumers: &[&str],
+        within: Duration,
+        limit: u32,
+    ) -> Result<Option<u32>, StoreError> {
+        let select = query(&Sql::own(self.store().dialect(), PARKED_COUNT_OWN));
+        let select = select.cases("consumers", consumers.iter().copied()).set("within", micros(within));
+        let counts =
+            self.store().list(select.set("limit", limit), |row: &Row| row.get::<i64>("messages")).await?;
+        Ok(counts.first().and_then(|count| u32::try_from(*count).ok()))
+    }
+
+    /// Locks, leases and reads up to `limit` of the messages that a poll has found.
+    async fn lease_found(
+        &self,
+        consumer: &str,
+        found: Polled,
+        limit: u32,
+        lease: Duration,
+    ) -> Result<Vec<ParkedDelivery>, StoreError> {
+        if !found.any_due && found.unblocked.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let name = consumer.to_owned();
+        let unit = self.store().transact(Purpose::General, move |session| {
+            async move {
+                let ids = lock(session, &name, limit, &found).await?;
+                if ids.is_empty() {
+                    return Ok(Vec::new());
+                }
+                let token = Uuid::new_v4().simple().to_string();
+                lease_messages(session, &ids, &token, lease).await?;
+                fetch(session, &ids, token).await
+            }
+            .boxed()
+        });
+        unit.await
+    }
+}
 
 impl<D: Backend> Parking for Inbox<D> {
     async fn park(&self, parked: &ParkDelivery<'_>) -> Result<(), StoreError> {
@@ -80,6 +139,27 @@ impl<D: Backend> Parking for Inbox<D> {
         unit.await
     }
 
+    async fn park_all(&self, all: &[ParkDelivery<'_>]) -> Result<(), StoreError> {
+        let drafts = all.iter().map(ParkedDraft::new).collect::<Result<Vec<_>, _>>()?;
+        let unit = self.store().transact(Purpose::General, move |session| {
+            async move {
+                let is_small =
+                    |it: &ParkedDraft| it.message.body.len() + it.message.headers.len() <= BATCHED_BYTES_MAX;
+                let groups: Vec<&[ParkedDraft]> =
+                    drafts.chunk_by(|one, next| is_small(one) && is_small(next)).collect();
+                for group in groups {
+                    match group {
+                        [draft] => insert(session, draft).await?,
+                        _ => insert_all(session, group).await?,
+                    }
+                }
+                Ok(())
+            }
+            .boxed()
+        });
+        unit.await
+    }
+
     async fn due(
         &self,
         consumer: &str,
@@ -96,35 +176,44 @@ impl<D: Backend> Parking for Inbox<D> {
 
         let name = consumer.to_owned();
         let poll = self.store().read(move |session| async move { poll(session, &name, limit).await }.boxed());
-        let found = poll.await?;
-        if !found.any_due && found.unblocked.is_empty() {
-            return Ok(Vec::new());
-        }
-
-        let name = consumer.to_owned();
-        let unit = self.store().transact(Purpose::General, move |session| {
-            async move {
-                let ids = lock(session, &name, limit, &found).await?;
-                if ids.is_empty() {
-                    return Ok(Vec::new());
-                }
-                let token = Uuid::new_v4().simple().to_string();
-                lease_messages(session, &ids, &token, lease).await?;
-                fetch(session, &ids, token).await
-            }
-            .boxed()
-        });
-        unit.await
+        self.lease_found(consumer, poll.await?, limit, lease).await
     }
 
-    async fn holders(&self, consumer: &str, aggregates: &[&str]) -> Result<Vec<Holder>, StoreError> {
-        // Every batch asks this, and usually nothing is parked. The count is much cheaper than the list of aggregates.
-        if self.count_parked(consumer, 1).await? == Some(0) {
+    async fn followers_in_turn(
+        &self,
+        search: FollowerSearch<'_>,
+        limit: u32,
+        lease: Duration,
+    ) -> Result<Vec<ParkedDelivery>, StoreError> {
+        let FollowerSearch { consumer, consumers, aggregates } = search;
+        let limit = limit.min(LEASED_MAX);
+        let flags = [(Flag::BY_AGGREGATE, aggregates.is_some())];
+        let text = Sql::own_with_flags(self.store().dialect(), PARKED_IN_TURN, flags);
+        let select = self.of_aggregates(&text, consumers, aggregates.unwrap_or_default());
+        let select = select.set("consumer", consumer).set("limit", limit);
+        let unblocked = self.store().list(select, |row: &Row| row.get::<i64>("id")).await?;
+        self.lease_found(consumer, Polled { any_due: false, unblocked }, limit, lease).await
+    }
+
+    async fn held_aggregates(
+        &self,
+        consumers: &[String],
+        aggregates: &[&str],
+    ) -> Result<Vec<String>, StoreError> {
+        // Usually nothing is parked, and the count is much cheaper than the list of aggregates.
+        let names: Vec<&str> = consumers.iter().map(String::as_str).collect();
+        if self.count_due(&names, NEVER_DUE * 2, 1).await? == Some(0) {
             return Ok(Vec::new());
         }
 
-        let select = query(&Sql::own(self.store().dialect(), PARKED_HOLDERS)).set("consumer", consumer);
-        let select = select.set("age", micros(HOLD_BACK_MAX)).list("keys", aggregates.iter().copied());
+        let select = self.of_aggregates(&Sql::own(self.store().dialect(), PARKED_HELD_AGGREGATES), consumers, aggregates);
+        let held =
+            |row: &Row| row.get::<bool>("is_held")?.then(|| row.get::<String>("aggregate")).transpose();
+        Ok(self.store().list(select, held).await?.into_iter().flatten().collect())
+    }
+
+    async fn holders(&self, consumers: &[String], aggregates: &[&str]) -> Result<Vec<Holder>, StoreError> {
+        let select = self.of_aggregates(&Sql::own(self.store().dialect(), PARKED_HOLDERS), consumers, aggregates);
         let holder = |row: &Row| {
             let leased_id: Option<i64> = row.get("leased_id")?;
             Ok(Holder {
@@ -191,10 +280,7 @@ impl<D: Backend> Parking for Inbox<D> {
     }
 
     async fn count_parked(&self, consumer: &str, limit: u32) -> Result<Option<u32>, StoreError> {
-        let select = query(&Sql::own(self.store().dialect(), PARKED_COUNT_OWN));
-        let select = select.set("consumer", consumer).set("limit", limit);
-        let counts = self.store().list(select, |row: &Row| row.get::<i64>("messages")).await?;
-        Ok(counts.first().and_then(|count| u32::try_from(*count).ok()))
+        self.count_due(&[consumer], EVER_DUE, limit).await
     }
 
     /// Makes *held* messages due now: those that failed while no other message succeeded. Returns whether
@@ -282,22 +368,13 @@ pub(super) async fn delete(session: &mut Session<'_>, id: i64) -> Result<(), Uni
 
 async fn poll(session: &mut Session<'_>, consumer: &str, limit: u32) -> Result<Polled, UnitError> {
     let select = query(&session.own(PARKED_LOOK)).set("consumer", consumer).set("limit", limit);
+    let select = select.set("within", micros(EVER_DUE));
     let mut found = Polled { any_due: false, unblocked: Vec::new() };
-    let mut any_behind = false;
     for row in select.fetch_all(session).await.map_err(with_migration_advice)? {
-        if row.get("behind")? {
-            any_behind = true;
-        } else if row.get("next")? {
+        if row.get("next")? {
             found.unblocked.push(row.get("id")?);
         } else {
             found.any_due = true;
-        }
-    }
-
-    if any_behind {
-        let select = query(&session.own(PARKED_IN_TURN)).set("consumer", consumer).set("limit", limit);
-        for row in select.set("age", micros(HOLD_BACK_MAX)).fetch_all(session).await? {
-            found.unblocked.push(row.get("id")?);
         }
     }
     Ok(found)
@@ -377,6 +454,7 @@ pub(super) fn decode_delivery(row: &Row, token: &str) -> Result<ParkedDelivery, 
         lease_token: token.to_owned(),
         reason: reason_of(&reason),
         overdue: row.get("overdue")?,
+        age: Duration::from_micros(row.get::<Option<i64>>("age_micros")?.map_or(0, count)),
         message: Message {
             id: row.get("message_id")?,
             message_type: row.get("message_type")?,

@@ -138,7 +138,13 @@ async fn move_to_dead_letters(
     let key: Option<String> = row.get("business_key")?;
     let message = parking::decode_delivery(row, "")?.message;
     let reason = format!("skipped by {}: {}", audit.actor, row.get::<String>("detail")?);
-    let dead = DeadDelivery { consumer, business_key: key.as_deref(), message: &message, reason: &reason };
+    let dead = DeadDelivery {
+        consumer,
+        business_key: key.as_deref(),
+        message: &message,
+        reason: &reason,
+        aggregate: None,
+    };
     let draft = DeadDraft::new(&dead)?;
     record::record_dead_letter(session, &draft).await?;
     parking::delete(session, row.get("id")?).await?;

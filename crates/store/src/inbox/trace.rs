@@ -115,7 +115,7 @@ impl<D: Backend> Inbox<D> {
         // Read the tables in the order that a message moves through them, so a move cannot hide it.
         let reading = self.store().read(move |session| {
             async move {
-                let parked = find_messages(session, PARKED, &name, &digests, read_parked).await?;
+                let parked = find_messages(session, PARKED, &name, &digests, read_waiting).await?;
                 let dead = find_messages(session, DEAD, &name, &digests, read_record).await?;
                 let conflicts = find_records(session, CONFLICTS, &name, &keys, read_conflict).await?;
                 let progress = find_records(session, PROGRESS, &name, &aggregates, read_progress).await?;
@@ -134,7 +134,7 @@ impl<D: Backend> Inbox<D> {
             dated,
             conflict: operation.and_then(|operation| conflict_of(operation, conflicts.get(&operation.key)?)),
             dead: identity.find_closest(&dead).cloned(),
-            parked: identity.find_closest(&parked).cloned(),
+            parked: identity.find_closest(&parked).cloned().flatten(),
             progress: operation
                 .and_then(|operation| progress.get(&operation.guard.as_ref()?.aggregate)?.first().cloned()),
         });
@@ -365,6 +365,11 @@ fn read_record(row: &Row) -> Result<TracedRecord, sqlx::Error> {
         last_seen_at: row.get("last_seen_at")?,
         resolution: row.get("resolution")?,
     })
+}
+
+/// Returns `None` for a row that only keeps the place of a dead letter.
+fn read_waiting(row: &Row) -> Result<Option<TracedParked>, sqlx::Error> {
+    row.get::<bool>("is_waiting")?.then(|| read_parked(row)).transpose()
 }
 
 fn read_parked(row: &Row) -> Result<TracedParked, sqlx::Error> {

@@ -6,7 +6,8 @@
 //!
 //! It depends only on row statuses. The *head* of an aggregate is its earliest NEW row, and a *chain* is the
 //! head with the rows that follow it without a gap. A chain leaves out the *scheduled* rows, which wait for a time
-//! that their producer has chosen, even if that is the head. A claim takes a chain only if no row of the aggregate is
+//! that their producer has chosen, even if that is the head. Once due, such a row follows those that were created before
+//! its due time. A claim takes a chain only if no row of the aggregate is
 //! SENDING and, under [`DeadHead::Block`], no earlier row is DEAD. Partitions only spread the work: the order
 //! holds without them, and if two relays both believe that they hold the same one. Every race is harmless:
 //!

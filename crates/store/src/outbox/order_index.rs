@@ -24,13 +24,15 @@ use crate::table::mapping::OutboxMapping;
 const STATE_MODE: &str = "set mode in [relay] to \"ordered\", which keeps the order on any table, or to \"competing\", \
      which gives it up (in a worker: the option ordered; in Rust: `RelaySettings::ordered` or `Consign::competing`)";
 
-/// The index without which a relay does not start.
+/// The index that a mode needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NeededIndex {
     /// For exclusive mode.
     Order,
     /// For ordered mode, where that is the default.
     Aggregate,
+    /// The same for calls to third parties alone, which run without an order until the table has it.
+    AggregateForCalls,
 }
 
 /// Whether an outbox has the order index.
@@ -142,7 +144,7 @@ async fn is_supported(session: &mut Session<'_>, mapping: &OutboxMapping) -> Res
     Ok(OrderIndex::read(session, mapping, &shape).await? != OrderIndex::Unsupported)
 }
 
-/// Returns an error finding if the outbox lacks the index. A missing table or column is left to the other checks.
+/// Returns a finding if the outbox lacks the index. A missing table or column is left to the other checks.
 pub async fn missing_index_finding(
     database: &Database,
     mapping: OutboxMapping,
@@ -167,7 +169,14 @@ async fn missing_index(
     }
 
     let table = mapping.table();
-    let fix = if index_flag(&shape).is_some() && !catalog::is_view(session, table).await? {
+    let can_migrate = index_flag(&shape).is_some() && !catalog::is_view(session, table).await?;
+    if needed == NeededIndex::AggregateForCalls {
+        let migration = "run `consign migrate`, which builds the index, and restart the relays; or ";
+        let text = format!("{table} lacks the index on aggregates, so its HTTP calls are made in any order");
+        let fix = format!("{}{STATE_MODE}", if can_migrate { migration } else { "" });
+        return Ok(Some(Finding::warning("outbox-order-index", table.as_str(), text, fix)));
+    }
+    let fix = if can_migrate {
         format!("run `consign migrate`, which builds the index; or {STATE_MODE}")
     } else {
         STATE_MODE.to_owned()

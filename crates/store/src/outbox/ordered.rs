@@ -2,7 +2,7 @@
 //!
 //! `order.rs` explains why the order holds, and defines *head* and *chain*. This file has the shared state and the
 //! statements. `claim` runs a claim, `partition` leases the partitions, and `followers` wakes the events that
-//! waited for an earlier one. `first_start` keeps older dead letters from blocking. `blockers`, `findings` and
+//! waited for an earlier one. `first_start` keeps older dead letters from blocking, and `receivers` gives each destination its own order. `blockers`, `findings` and
 //! `status` serve operators.
 //!
 //! A *partition* is a share of the aggregates that one relay leases. Partitions only spread the work, and the order
@@ -45,6 +45,7 @@ mod findings;
 mod first_start;
 mod followers;
 mod partition;
+pub mod receivers;
 mod status;
 
 use followers::{FollowerScan, FollowerStatements, FollowerWatch, can_mark};
@@ -208,6 +209,17 @@ impl<D: Backend> OrderedOutbox<D> {
 
     async fn statements(&self) -> Result<Arc<OrderedStatements>, StoreError> {
         let prepared = self.outbox.prepared().await?;
+        let receiver = Flag::RECEIVER.name();
+        let statements = self.cached_statements(Arc::clone(&prepared)).await?;
+        if statements.page_template.1.fragment(receiver) == prepared.names.fragment(receiver) {
+            return Ok(statements);
+        }
+        // A reload has changed the routes.
+        self.shared.statements.clear();
+        self.cached_statements(prepared).await
+    }
+
+    async fn cached_statements(&self, prepared: Arc<Prepared>) -> Result<Arc<OrderedStatements>, StoreError> {
         let mapping = self.outbox.mapping().clone();
         let settings = self.shared.settings;
         let reading = self.outbox.store().read(move |session| {
@@ -260,7 +272,7 @@ impl OrderedStatements {
         let dialect = session.dialect();
         let shape = &prepared.shape;
         let ids_may_repeat = prepared.repeated_ids.is_some();
-        let mut names = mapping.names().clone();
+        let mut names = prepared.names.clone();
         let index = aggregate_index(session, mapping, shape).await?;
         let page = if index.is_some() { ORDERED_PAGE } else { ORDERED_SCAN };
         let indexed = index.is_some();

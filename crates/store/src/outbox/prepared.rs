@@ -20,6 +20,7 @@ use crate::findings::{ids, missing_columns_fix, names};
 use crate::flag::Flag;
 use crate::operators::retention::{Keeping, OnSent};
 use crate::outbox::order_index::OrderIndex;
+use crate::outbox::ordered::aggregate_index;
 use crate::outbox::relay::attempts::AttemptLogger;
 use crate::outbox::relay::duplicate_ids::RepeatedIds;
 use crate::outbox::relay::lanes::LaneStatement;
@@ -28,7 +29,7 @@ use crate::outbox::relay::read_back::ReadBack;
 use crate::outbox::relay::rejected_rows::RejectedRows;
 use crate::sql;
 use crate::table::introspection::{Column, ColumnKind, TableShape};
-use crate::table::mapping::{Names, OUTBOX_REQUIRED, OutboxMapping, PENDING_INDEX, Statuses};
+use crate::table::mapping::{Identifier, Names, OUTBOX_REQUIRED, OutboxMapping, PENDING_INDEX, Statuses};
 use crate::table::status_column;
 
 /// The column that reserves space for the values that relays add to a row; see `create_outbox_event.sql`.
@@ -88,6 +89,8 @@ pub(crate) struct Prepared {
     /// Whether a sent row is deleted.
     pub(crate) deletes_sent: bool,
     pub(crate) order_index: OrderIndex,
+    /// The name of the index on aggregates, if the table has it.
+    pub(crate) aggregate_index: Option<Identifier>,
     /// The template flags that depend on the table, such as the timestamps that an UPDATE must preserve.
     pub(super) table_flags: Vec<(Flag, bool)>,
     /// `None` if a unique key prevents duplicate ids.
@@ -232,6 +235,7 @@ impl Prepared {
             sweep_dead: text(sql::SWEEP_DEAD),
             deletes_sent,
             order_index,
+            aggregate_index: aggregate_index(session, mapping, &shape).await?,
             repeated_ids: (!catalog::has_unique_id(session, mapping, &shape).await?).then(|| RepeatedIds {
                 select: text(sql::DUPLICATE_SELECT),
                 postpone: text(sql::DUPLICATE_POSTPONE),

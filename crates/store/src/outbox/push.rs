@@ -11,12 +11,13 @@ use consign_core::event::NewEvent;
 use consign_core::ports::StoreError;
 
 use crate::driver::Backend;
-use crate::driver::session::Session;
+use crate::driver::rendered::Sql;
+use crate::driver::session::{Session, query};
 use crate::flag::status_flags;
 use crate::operators::criteria::Criteria;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::{Outbox, pushed_payload};
-use crate::sql::PUSH_COUNT;
+use crate::sql::{PUSH_COUNT, PUSH_FORMER_AGGREGATE, PUSH_JOIN_AGGREGATE};
 use crate::table::append::{AppendError, Appended};
 use crate::table::numbers::count;
 
@@ -76,11 +77,14 @@ impl<D: Backend> Outbox<D> {
                 Err(error) => return Err(self.explain_failed_push(error)),
             }
         }
-        Ok(())
+        join_former_aggregates(session, &prepared, &events)
+            .await
+            .map_err(|error| self.store().classify_sql(&error))
     }
 
     /// Adapts an event to the table's columns.
     fn adapt_to_table(&self, mut event: NewEvent, prepared: &Prepared) -> NewEvent {
+        event.aggregate.kind = event.aggregate.kind.map(|kind| storable_type(&kind, prepared));
         event.id = event.id.and_then(|uuid| prepared.ids.of_uuid(&uuid));
         // Drop an aggregate id that this table cannot store. It comes from another service, and the HTTP request
         // does not need it.
@@ -107,4 +111,53 @@ impl<D: Backend> Outbox<D> {
             }
         }
     }
+}
+
+/// Returns the consumer's name, with which the aggregate type of a push begins.
+fn consumer_in(kind: &str) -> &str {
+    kind.split_once('/').map_or(kind, |(consumer, _)| consumer)
+}
+
+/// Shortens the aggregate type of a push to what the table can use. That may join aggregates, but never splits one.
+fn storable_type(kind: &str, prepared: &Prepared) -> String {
+    // Without the index, `join_former_aggregates` would scan the table.
+    let consumer = consumer_in(kind);
+    if prepared.aggregate_index.is_none() {
+        return consumer.to_owned();
+    }
+    let length = prepared.shape.column("aggregate_type").and_then(|column| column.length);
+    let length = length.and_then(|length| usize::try_from(length).ok()).unwrap_or(usize::MAX);
+    kind.chars()
+        .take_while(|it| *it == ' ' || it.is_ascii_graphic())
+        .take(length.max(consumer.len()))
+        .collect()
+}
+
+/// Up to data format 10, the aggregate type of a push is only its consumer's name. This gives that type to the new pushes
+/// of an aggregate in which such a push is unfinished, so that they wait for it.
+async fn join_former_aggregates(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    events: &[NewEvent],
+) -> Result<(), sqlx::Error> {
+    let with_aggregate = events.iter().filter(|it| it.aggregate.id.is_some());
+    let pushes: Vec<_> =
+        with_aggregate.filter_map(|it| it.id.as_ref().zip(it.aggregate.kind.as_deref())).collect();
+    let (Some(index), Some((_, kind))) = (&prepared.aggregate_index, pushes.first()) else { return Ok(()) };
+    let mut names = prepared.names.clone();
+    names.insert("idx_aggregate", index.clone());
+    let dialect = session.dialect();
+    let statement = |file| {
+        let text = Sql::with_flags(dialect, file, &names, &prepared.shape, prepared.table_flags());
+        query(&text).set("consumer", consumer_in(kind))
+    };
+
+    let ids = prepared.ids.bind_all(pushes.iter().map(|(id, _)| id.as_str()));
+    let rows = statement(PUSH_FORMER_AGGREGATE).list("ids", ids).fetch_all(session).await?;
+    let followers = rows.iter().map(|row| prepared.ids.read(row, 0)).collect::<Result<Vec<String>, _>>()?;
+    if !followers.is_empty() {
+        let ids = prepared.ids.bind_all(followers.iter().map(String::as_str));
+        statement(PUSH_JOIN_AGGREGATE).list("ids", ids).execute(session).await?;
+    }
+    Ok(())
 }

@@ -136,7 +136,13 @@ async fn payloads_of_conflicts_are_bounded_and_their_length_is_kept(place: Place
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
     let message = message(vec![0xff; 300_000]);
-    let dead = DeadDelivery { consumer: "c", business_key: None, message: &message, reason: "too large" };
+    let dead = DeadDelivery {
+        consumer: "c",
+        business_key: None,
+        message: &message,
+        reason: "too large",
+        aggregate: None,
+    };
 
     inbox.record_dead(&dead).await.unwrap();
     inbox.record_conflict(&award("k"), &message, &StoredMarker::default()).await.unwrap();
@@ -152,7 +158,8 @@ async fn missing_columns_and_tables_name_the_fix(place: Place) {
     let site = Site::contract(place).await;
     let inbox = site.inbox().await;
     let message = message(Vec::new());
-    let dead = DeadDelivery { consumer: "c", business_key: None, message: &message, reason: "r" };
+    let dead =
+        DeadDelivery { consumer: "c", business_key: None, message: &message, reason: "r", aggregate: None };
     let fingerprint = Operation { comparison: Comparison::Fingerprint("f".repeat(64)), ..award("k") };
 
     for (case, refused) in [
@@ -199,7 +206,13 @@ async fn long_and_unusual_texts_are_recorded(place: Place) {
         source: long.clone(),
         ..message(Vec::new())
     };
-    let dead = DeadDelivery { consumer: "c", business_key: Some(&long), message: &message, reason: &long };
+    let dead = DeadDelivery {
+        consumer: "c",
+        business_key: Some(&long),
+        message: &message,
+        reason: &long,
+        aggregate: None,
+    };
 
     inbox.record_dead(&dead).await.unwrap();
     inbox.record_conflict(&award("k"), &message, &StoredMarker::default()).await.unwrap();

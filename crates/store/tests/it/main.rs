@@ -75,6 +75,7 @@ mod mysql;
 mod operation;
 mod operators;
 mod order_index;
+mod order_of_receivers;
 mod ordered;
 mod oversize;
 mod partitions;

@@ -113,7 +113,13 @@ async fn requeueing_and_discarding_deliveries_takes_few_round_trips(place: Place
     let inbox = inbox_on(open(1));
     for id in 0..200 {
         let message = message(&format!("e{id}"));
-        let dead = DeadDelivery { consumer: "c", business_key: None, message: &message, reason: "failed" };
+        let dead = DeadDelivery {
+            consumer: "c",
+            business_key: None,
+            message: &message,
+            reason: "failed",
+            aggregate: None,
+        };
         inbox.record_dead(&dead).await.unwrap();
     }
     let letters = inbox.dead_deliveries(&DeadFilter { limit: 200, ..DeadFilter::default() }).await.unwrap();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use consign_conformance::proxy::Proxy;
 use consign_core::event::EventId;
-use consign_core::ports::{DeadDelivery, InboxStore, Parking};
+use consign_core::ports::{DeadDelivery, FollowerSearch, InboxStore, Parking};
 use consign_store::Database;
 use consign_store::operators::criteria::Criteria;
 use consign_store::record::{ConflictFilter, DeadFilter};
@@ -21,6 +21,7 @@ use crate::site::{NUMBERS, Place, Site, inbox_on, outbox_on};
 on!(mysql, postgres:
     parked_messages_without_aggregates_are_read_in_batches,
     parked_messages_with_versions_are_read_in_batches,
+    waiting_followers_are_read_by_no_poll_and_no_new_message,
     repairs_of_the_inbox_read_only_their_own_rows,
     repairs_of_the_outbox_read_only_their_own_rows,
 );
@@ -109,7 +110,7 @@ async fn parked_messages_are_read_in_batches(place: Place, step: &str) {
     let token = &leased[0].lease_token;
     meter.bounded("give_back", inbox.give_back(ids[0], token)).await;
     let deleted = meter.bounded("unpark", inbox.unpark(&ids, token)).await;
-    meter.bounded("holders", inbox.holders(CONSUMER, &["a1", "a2"])).await;
+    meter.bounded("holders", inbox.holders(&[CONSUMER.into()], &["a1", "a2"])).await;
     meter.bounded("count_parked", inbox.count_parked(CONSUMER, BATCH)).await;
     meter.bounded("park", inbox.park(&parked(&new))).await;
     meter.bounded("remove_copy", inbox.remove_copy(CONSUMER, &new)).await;
@@ -117,6 +118,33 @@ async fn parked_messages_are_read_in_batches(place: Place, step: &str) {
     meter.bounded("adopt", inbox.adopt("unhandled", CONSUMER, &["OrderPaid".into()])).await;
 
     assert_eq!(deleted, BATCH as usize - 1, "one message was given back");
+    meter.assert_sees_scans("consign_parked_delivery", "detail").await;
+}
+
+async fn waiting_followers_are_read_by_no_poll_and_no_new_message(place: Place) {
+    let columns = "consumer_name, content_digest, source, payload, reason, detail, attempts, due_at, parked_at, aggregate";
+    let reason = "CASE WHEN number = 1 THEN 'DEAD' ELSE 'BEHIND' END";
+    let values = format!(
+        "'{CONSUMER}', number, 's', '', {reason}, '', 0, TIMESTAMP '2120-01-01 00:00:00', {{now}}, 'blocked'"
+    );
+    let meter = Meter::filled(place, &[("consign_parked_delivery", columns, &values)]).await;
+    let inbox = inbox_on(meter.database.clone());
+    let consumers = [CONSUMER.to_owned(), "sms".to_owned()];
+    let freed = ["healthy".to_owned()];
+    let search = FollowerSearch { consumer: CONSUMER, consumers: &consumers, aggregates: Some(&freed) };
+
+    // PostgreSQL changes to a generic plan after five runs.
+    for _ in 0..7 {
+        let held = meter
+            .bounded("held_aggregates", inbox.held_aggregates(&consumers, &["healthy", "blocked"]))
+            .await;
+        let due = meter.bounded("due", inbox.due(CONSUMER, BATCH, Duration::from_hours(1))).await;
+        let next =
+            meter.bounded("followers", inbox.followers_in_turn(search, BATCH, Duration::from_hours(1))).await;
+        let counted = meter.bounded("count_parked", inbox.count_parked(CONSUMER, 50_000)).await;
+
+        assert_eq!((held, due.len(), next.len(), counted), (vec!["blocked".to_owned()], 0, 0, Some(0)));
+    }
     meter.assert_sees_scans("consign_parked_delivery", "detail").await;
 }
 
@@ -150,7 +178,13 @@ async fn repairs_of_the_inbox_read_only_their_own_rows(place: Place) {
     let audit = ada();
     let ids = |first: i64| (first..first + i64::from(BATCH)).collect::<Vec<_>>();
     let new = message("new");
-    let letter = DeadDelivery { consumer: CONSUMER, business_key: None, message: &new, reason: "failed" };
+    let letter = DeadDelivery {
+        consumer: CONSUMER,
+        business_key: None,
+        message: &new,
+        reason: "failed",
+        aggregate: None,
+    };
     let operation = first_step(award(CONSUMER, "key7", "e7"), "a7");
 
     let read = meter.bounded("dead_deliveries_among", inbox.dead_deliveries_among(&ids(5000))).await;

@@ -396,7 +396,9 @@ impl Site {
             let aggregate = optional(&row.aggregate);
             let due = self.at(row.due_in_millis);
             let kind = if full { format!(", {}", optional(&row.kind)) } else { String::new() };
-            let created = format!("'2026-01-01 00:00:00.{:06}'", before + place);
+            // A row that is due long after its creation counts as scheduled.
+            let year = if row.due_in_millis > 0 && row.attempts == 0 { 2026 } else { 2037 };
+            let created = format!("'{year}-01-01 00:00:00.{:06}'", before + place);
             format!(
                 "({id}, 'OrderPaid', '{{}}', {aggregate}, {attempts}, '{status}', {created}, {due}{kind})"
             )

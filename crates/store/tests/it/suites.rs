@@ -442,6 +442,10 @@ impl OrderedFixture for Fixture {
         self.tables.full()
     }
 
+    fn wakes_followers(&self) -> bool {
+        self.tables.full() && self.tables.order
+    }
+
     async fn store(&self, dead: DeadHead) -> OrderedOutbox {
         self.outbox(self.site.database().await).ordered(OrderSettings { partitions: 0, dead })
     }

@@ -8,7 +8,9 @@ use consign_core::delivery::Message;
 use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{ProcessError, Processed};
 use consign_core::operation::Operation;
-use consign_core::ports::{ParkDelivery, ParkReason, ParkedDelivery, Parking};
+use consign_core::ports::{
+    DeadDelivery, FollowerSearch, InboxStore, NEVER_DUE, ParkDelivery, ParkReason, ParkedDelivery, Parking,
+};
 
 use super::InboxFixture;
 use super::points::{
@@ -248,9 +250,51 @@ fn of_aggregate<'a>(message: &'a Message, aggregate: &'a str, reason: ParkReason
 
 /// Returns the aggregate of each holder, and whether it is leased, in the order of their ids.
 async fn holders<F: InboxFixture>(fixture: &F, aggregates: &[&str]) -> Vec<(String, bool)> {
-    let mut holders = fixture.store().holders(CONSUMER, aggregates).await.expect("the holders can be read");
+    let mut holders =
+        fixture.store().holders(&[CONSUMER.into()], aggregates).await.expect("the holders can be read");
+    let held = fixture
+        .store()
+        .held_aggregates(&[CONSUMER.into()], aggregates)
+        .await
+        .expect("the holders can be read");
+    assert_eq!(BTreeSet::from_iter(&held), holders.iter().map(|holder| &holder.aggregate).collect());
     holders.sort_by_key(|holder| holder.id);
     holders.into_iter().map(|holder| (holder.aggregate, holder.is_leased)).collect()
+}
+
+/// Leases the deliveries of the aggregate `a` whose turn has come. With `searches_all`, it does not name the aggregate.
+async fn in_turn<F: InboxFixture>(fixture: &F, searches_all: bool, limit: u32) -> Vec<ParkedDelivery> {
+    let named = ["a".to_owned()];
+    let aggregates = (!searches_all).then_some(&named[..]);
+    let search = FollowerSearch { consumer: CONSUMER, consumers: &[CONSUMER.into()], aggregates };
+    fixture.store().followers_in_turn(search, limit, LEASE).await.expect("the followers can be read")
+}
+
+pub async fn a_dead_letter_holds_back_its_aggregate<F: InboxFixture>(kind: F::Kind) {
+    let fixture = F::fresh(kind).await;
+    let [first, second] = ["first", "second"].map(message);
+    let failed = of_aggregate(&first, "a", ParkReason::Retry);
+    let follower = ParkDelivery { delay: NEVER_DUE, ..of_aggregate(&second, "a", ParkReason::Behind) };
+    let store = fixture.store();
+    store
+        .park_all(&[ParkDelivery { delay: Duration::ZERO, ..failed }, follower])
+        .await
+        .expect("both can be parked");
+    let retried = due(&fixture, CONSUMER).await;
+
+    let business_key = failed.business_key;
+    let dead = DeadDelivery {
+        consumer: CONSUMER,
+        business_key,
+        message: &first,
+        reason: "no",
+        aggregate: Some("a"),
+    };
+    store.record_dead(&dead).await.expect("the dead letter can be stored");
+
+    assert!(!unpark(&fixture, &retried[0]).await, "the lease has ended");
+    assert_eq!((due(&fixture, CONSUMER).await.len(), in_turn(&fixture, true, 9).await.len()), (0, 0));
+    assert_eq!(holders(&fixture, &["a"]).await, [("a".into(), false)]);
 }
 
 pub async fn only_a_parked_delivery_of_the_same_consumer_and_aggregate_holds_the_order<F: InboxFixture>(
@@ -279,20 +323,20 @@ pub async fn waiting_deliveries_are_leased_in_order_after_the_failed_one<F: Inbo
     for message in [&second, &third, &fourth, &second] {
         park(&fixture, &of_aggregate(message, "a", ParkReason::Behind)).await;
     }
-    assert_eq!(due(&fixture, CONSUMER).await.len(), 0, "the failed delivery is not due");
+    assert_eq!(in_turn(&fixture, true, 9).await.len(), 0, "the failed delivery is not due");
 
     park(&fixture, &ParkDelivery { delay: Duration::ZERO, ..failed }).await;
     let retried = due(&fixture, CONSUMER).await;
     assert_eq!(bodies(&retried), ["first"]);
-    assert_eq!(due(&fixture, CONSUMER).await.len(), 0, "the failed delivery is being retried");
+    assert_eq!(in_turn(&fixture, false, 9).await.len(), 0, "the failed delivery is being retried");
     assert!(unpark(&fixture, &retried[0]).await);
 
-    let next = fixture.store().due(CONSUMER, 2, LEASE).await.expect("due deliveries can be read");
+    let next = in_turn(&fixture, false, 2).await;
     assert_eq!(bodies(&next), ["second", "third"]);
     assert_eq!(holders(&fixture, &["a"]).await, [true, true, false].map(|leased| ("a".to_owned(), leased)));
-    assert_eq!(due(&fixture, CONSUMER).await.len(), 0, "earlier deliveries are leased");
+    assert_eq!(in_turn(&fixture, true, 9).await.len(), 0, "earlier deliveries are leased");
     for delivery in &next {
         assert!(unpark(&fixture, delivery).await);
     }
-    assert_eq!(bodies(&due(&fixture, CONSUMER).await), ["fourth"]);
+    assert_eq!(bodies(&in_turn(&fixture, true, 9).await), ["fourth"]);
 }

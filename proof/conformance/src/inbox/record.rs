@@ -47,7 +47,7 @@ pub async fn a_dead_delivery_is_recorded_before_its_ack<F: InboxFixture>(kind: F
     let receipts = ReceiptLog::default();
     let failed = Failed::refused(receipts.delivery(message("{")), "the body is not JSON");
 
-    let receipt = failed.record_dead(&store, CONSUMER, Some("order:42:paid")).await;
+    let receipt = failed.record_dead(&store, CONSUMER, Some("order:42:paid"), None).await;
 
     assert!(matches!(receipt, Ok(Ok(()))));
     assert_eq!(receipts.all(), [ReceiptCall::Acknowledged]);
@@ -71,7 +71,8 @@ pub async fn malformed_messages_can_be_dead_lettered<F: InboxFixture>(kind: F::K
     let long_key = "k".repeat(1_000);
 
     for (message, business_key) in [(&odd, Some(long_key.as_str())), (&Message::default(), None)] {
-        let dead = DeadDelivery { consumer: CONSUMER, business_key, message, reason: &reason };
+        let dead =
+            DeadDelivery { consumer: CONSUMER, business_key, message, reason: &reason, aggregate: None };
         store.record_dead(&dead).await.expect("any message can be dead-lettered");
     }
 

@@ -21,10 +21,12 @@ pub async fn a_dead_row_blocks_its_aggregate_and_no_other<F: OrderedFixture>(kin
     assert_eq!(ids(&claimed), ["2-0000", "2-0001"]);
     for row in ["1-0000", "1-0001"] {
         let due = fixture.due_in_millis(row).await;
-        let least = 20_000 - millis_since(began);
-        // A table that can mark the rows for a wake-up postpones them by an hour.
-        let is_expected = (least..40_000).contains(&due) || (3_000_000..4_100_000).contains(&due);
-        assert!(is_expected, "{row} is due again in {due} ms");
+        let expected = if fixture.wakes_followers() {
+            3_000_000..4_100_000
+        } else {
+            20_000 - millis_since(began)..40_000
+        };
+        assert!(expected.contains(&due), "{row} is due again in {due} ms");
     }
 }
 

@@ -143,7 +143,7 @@ pub async fn a_row_swept_once_is_claimed_with_others<F: StoreFixture>(kind: F::K
     assert!(claimed.claims.into_iter().all(|claim| !is_suspected(claim)));
 }
 
-pub async fn an_earlier_failure_does_not_count_as_a_crash<F: StoreFixture>(kind: F::Kind) {
+pub async fn a_crash_during_a_retry_makes_a_suspect_but_no_dead_letter<F: StoreFixture>(kind: F::Kind) {
     let fixture = with_rows::<F>(kind, [NewRow { attempts: 50, ..NewRow::new("failed") }]).await;
     crash_on(&fixture, "failed").await;
 
@@ -154,7 +154,7 @@ pub async fn an_earlier_failure_does_not_count_as_a_crash<F: StoreFixture>(kind:
 
     // Without `last_outcome`, the table shows only the last crash.
     let is_blamed = !fixture.capabilities().keeps_outcome;
-    assert_eq!((is_suspected(claim), swept.dead), (is_blamed, u32::from(is_blamed)));
+    assert_eq!((is_suspected(claim), swept.dead), (true, u32::from(is_blamed)));
 }
 
 /// Claiming a suspected poison message alone keeps it from affecting other rows if it crashes the relay.

@@ -5,7 +5,7 @@ use consign_core::time::Monotonic;
 use super::facts::{CONSUMER, Fact, Rule};
 use super::shared::State;
 use super::situations::Met;
-use super::tables::{Open, place};
+use super::tables::{Entry, Open, place};
 use crate::require;
 
 impl State {
@@ -53,6 +53,47 @@ impl State {
         let whole = open.points.is_empty() || points == amounts;
         require!(self.log, "I16", None, whole, "{points} points were added, but the entries total {amounts}");
         self.check_order(open);
+        for entry in &open.entries {
+            self.check_turn(entry);
+        }
+    }
+
+    /// Checks I46: no fact overtakes one of its stream that was parked or dead-lettered before any consumer received it.
+    fn check_turn(&mut self, entry: &Entry) {
+        let receipts = self.first_had.iter().filter(|((_, _, order), _)| *order == entry.order);
+        let Some(received_at) = receipts.map(|(_, at)| *at).min() else { return };
+        let is_ahead = |number: &usize| {
+            let fact = &self.facts[*number];
+            fact.stream == entry.stream
+                && fact.order != entry.order
+                && self.holds_back_since(*number).is_some_and(|since| since < received_at)
+        };
+        let overtaken = (0..self.facts.len()).find(is_ahead);
+        require!(
+            self.log,
+            "I46",
+            overtaken,
+            overtaken.is_none(),
+            "order {} has overtaken a failed message",
+            entry.order
+        );
+    }
+
+    /// Returns since when a fact must hold back its stream, if it must.
+    fn holds_back_since(&self, number: usize) -> Option<Monotonic> {
+        let fact = &self.facts[number];
+        let has_result = self.applied(fact) || self.conflicting(fact) || self.stale(fact);
+        if self.rule == Rule::Sequential || has_result || fact.undecodable || self.purges.precedes(fact.order)
+        {
+            return None;
+        }
+
+        let id = Some(number.to_string());
+        if self.dead(number) {
+            let letters = self.tables.dead.iter().filter(|dead| dead.message_id == id);
+            return letters.filter_map(|dead| dead.open_since).min().filter(|_| self.rule == Rule::Unguarded);
+        }
+        self.tables.parked.iter().find(|row| row.message.id == id).map(|row| row.parked_at)
     }
 
     /// Checks I20: the business table shows versions in the order that the version guard promises.

@@ -156,7 +156,7 @@ impl WorkerContext for Environment {
                 ParkReason::Gap => Met::GapParked,
                 ParkReason::Held => Met::HeldParked,
                 ParkReason::Behind => Met::ParkedBehind,
-                ParkReason::Retry | ParkReason::Requeued => Met::RetryParked,
+                ParkReason::Retry | ParkReason::Requeued | ParkReason::Dead => Met::RetryParked,
             }),
             News::Pausing { .. } => {
                 state.note("pauses", None, 0);

@@ -79,6 +79,7 @@ impl Fact {
         Message {
             id: Some(number.to_string()),
             message_type: Some("OrderPaid".into()),
+            headers: vec![("consign-aggregate-id".into(), self.stream.to_string())],
             body: self.body.clone(),
             delivery_count: 1,
             source: CONSUMER.into(),

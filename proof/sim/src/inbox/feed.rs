@@ -84,9 +84,11 @@ impl Consumers {
 }
 
 impl Consumers {
-    /// Sends a valid message every 2 s, because poison messages are dead-lettered only while others succeed.
+    /// Sends a valid message every 2 s, because poison messages are dead-lettered only while others succeed. An operator
+    /// also ends the waits behind dead letters.
     pub(super) fn send_plain(&mut self) {
         let mut state = self.shared.state();
+        state.tables.discard_blockers();
         let number = PLAIN_FIRST + i64::try_from(state.facts.len()).unwrap_or(0);
         let fact = Fact {
             order: number,

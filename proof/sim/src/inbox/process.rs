@@ -7,11 +7,13 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::consumer::{AnyReceipt, Batch, Bounds, DeadLetters, Report, Wait, Worker, WorkerQueues};
+use consign_core::consumer::{
+    AnyReceipt, Batch, Bounds, ConsumerOrder, DeadLetters, Report, Wait, Worker, WorkerQueues,
+};
 use consign_core::declared::DeclaredChange;
 use consign_core::delivery::Delivery;
 use consign_core::inbox::{Inbox, Unit};
-use consign_core::ports::{ParkedDelivery, Parking, StoreError};
+use consign_core::ports::{FollowerSearch, ParkedDelivery, Parking, StoreError};
 use consign_core::route::{DestinationName, Route};
 use consign_core::time::Monotonic;
 
@@ -195,8 +197,7 @@ impl Consumers {
         if self.processes[process].unstarted.is_none() {
             let drained = self.processes[process].lanes.drain();
             self.shared.state().log.met.meet_if(!drained.is_empty(), Met::StoppedWithUnstarted);
-            let unstarted = drained.into_iter().map(|unit| unit.delivery).collect();
-            self.processes[process].unstarted = Some(unstarted);
+            self.processes[process].unstarted = Some(drained);
         }
         if self.has_tasks(process) {
             return;
@@ -222,6 +223,9 @@ impl Consumers {
                 Ok((operation, handler)) => {
                     let unit = Unit { delivery, operation, handler };
                     self.processes[process].lanes.accept(unit, wait);
+                }
+                Err(refusal) if ConsumerOrder::default().aggregate(None, &delivery.message).is_some() => {
+                    self.processes[process].lanes.accept_invalid(delivery, refusal.to_string());
                 }
                 Err(refusal) => self.refuse(process, delivery, refusal.to_string()),
             }
@@ -305,7 +309,13 @@ impl Consumers {
                 // Errors can be ignored, because held deliveries become due later anyway.
                 let _ = store.release(CONSUMER).await;
             }
-            Done::ParkedPolled(Parking::due(&store, CONSUMER, limit, lease).await, until)
+            let search =
+                FollowerSearch { consumer: CONSUMER, consumers: &[CONSUMER.into()], aggregates: None };
+            let polled = match store.followers_in_turn(search, limit, lease).await {
+                Ok(followers) if followers.is_empty() => Parking::due(&store, CONSUMER, limit, lease).await,
+                followers => followers,
+            };
+            Done::ParkedPolled(polled, until)
         });
     }
 
@@ -381,6 +391,7 @@ impl Consumers {
                 state.log.met.meet_if(split, Met::SplitToCulprit);
                 let stopping = state.processes[process].stopping;
                 state.log.met.meet_if(stopping && totals.retried > 0, Met::StoppedDuringOutage);
+                state.processes[process].poll_now |= !report.freed.is_empty();
                 drop(state);
                 self.processes[process].lanes.finished(lane, course);
             }

@@ -5,7 +5,8 @@ use std::time::Duration;
 use consign_core::delivery::Message;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{
-    DeadDelivery, Holder, InboxStore, ParkDelivery, ParkedDelivery, Parking, StoreError,
+    DeadDelivery, FollowerSearch, Holder, InboxStore, NEVER_DUE, ParkDelivery, ParkReason, ParkedDelivery,
+    Parking, StoreError,
 };
 
 use crate::guard::StoreGuard;
@@ -131,7 +132,22 @@ impl InboxStore for SimInbox {
             state.note("records a dead delivery", fact, 0);
             let consumer = dead.consumer.to_owned();
             let message_id = dead.message.id.clone();
-            state.tables.dead.push(Dead { consumer, message_id });
+            let now = state.log.now;
+            state.tables.dead.push(Dead { consumer, message_id, open_since: Some(now) });
+            if dead.aggregate.is_some() && state.guards(StoreGuard::DeadLetterPlace) {
+                let place = ParkDelivery {
+                    consumer: dead.consumer,
+                    business_key: dead.business_key,
+                    message: dead.message,
+                    reason: ParkReason::Dead,
+                    detail: dead.reason,
+                    attempts: dead.message.delivery_count,
+                    step: None,
+                    aggregate: dead.aggregate,
+                    delay: NEVER_DUE,
+                };
+                state.tables.park(&place, now, true);
+            }
             state.check_dead(fact);
         })
         .await
@@ -176,14 +192,26 @@ impl Parking for SimInbox {
         .await
     }
 
-    async fn holders(&self, consumer: &str, aggregates: &[&str]) -> Result<Vec<Holder>, StoreError> {
-        self.read(|state| {
-            aggregates
-                .iter()
-                .flat_map(|aggregate| state.tables.holders(consumer, aggregate, state.log.now))
-                .collect()
+    async fn followers_in_turn(
+        &self,
+        search: FollowerSearch<'_>,
+        limit: u32,
+        lease: Duration,
+    ) -> Result<Vec<ParkedDelivery>, StoreError> {
+        self.change(|state| {
+            let leased = state.tables.followers_in_turn(search.consumer, limit, lease, state.log.now);
+            for parked in &leased {
+                state.has(state.fact_of(parked.message.id.as_deref()));
+            }
+            leased
         })
         .await
+    }
+
+    async fn holders(&self, consumers: &[String], aggregates: &[&str]) -> Result<Vec<Holder>, StoreError> {
+        // The simulator has one consumer for each queue.
+        let consumer = &consumers[0];
+        self.read(|state| aggregates.iter().flat_map(|it| state.tables.holders(consumer, it)).collect()).await
     }
 
     async fn unpark(&self, ids: &[i64], lease_token: &str) -> Result<usize, StoreError> {

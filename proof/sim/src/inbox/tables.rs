@@ -11,9 +11,6 @@ use consign_core::time::Monotonic;
 
 use super::locks::Locks;
 
-/// How long a failed delivery holds back its aggregate. It is shortened, like all times of a run.
-const HOLD_BACK_MAX: Duration = Duration::from_secs(4);
-
 /// A row of the business table, which gets one row per effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry {
@@ -39,6 +36,8 @@ pub struct Conflict {
 pub struct Dead {
     pub consumer: String,
     pub message_id: Option<String>,
+    /// When it was stored, until an operator discards it.
+    pub open_since: Option<Monotonic>,
 }
 
 /// A parked delivery.
@@ -67,11 +66,8 @@ impl Parked {
         self.lease.as_ref().is_some_and(|(_, until)| *until > now)
     }
 
-    fn holds_back(&self, consumer: &str, aggregate: &str, now: Monotonic) -> bool {
-        let is_recent = now.since(self.parked_at) < HOLD_BACK_MAX;
-        self.consumer == consumer
-            && self.aggregate.as_deref() == Some(aggregate)
-            && (self.reason == ParkReason::Behind || is_recent || self.due_at <= now)
+    fn holds_back(&self, consumer: &str, aggregate: &str) -> bool {
+        self.consumer == consumer && self.aggregate.as_deref() == Some(aggregate)
     }
 }
 
@@ -211,8 +207,8 @@ impl Tables {
     }
 
     /// Returns the deliveries that hold back an aggregate: each leased one, and the first of the others.
-    pub fn holders(&self, consumer: &str, aggregate: &str, now: Monotonic) -> Vec<Holder> {
-        let rows = self.parked.iter().filter(|row| row.holds_back(consumer, aggregate, now));
+    pub fn holders(&self, consumer: &str, aggregate: &str) -> Vec<Holder> {
+        let rows = self.parked.iter().filter(|row| row.holds_back(consumer, aggregate));
         let leased = rows.clone().filter(|row| row.lease.is_some());
         let holder = |row: &Parked| Holder {
             aggregate: aggregate.to_owned(),
@@ -229,7 +225,7 @@ impl Tables {
         };
         !self.parked.iter().any(|earlier| {
             earlier.id < row.id
-                && earlier.holds_back(&row.consumer, aggregate, now)
+                && earlier.holds_back(&row.consumer, aggregate)
                 && (earlier.reason != ParkReason::Behind || earlier.is_leased(now))
         })
     }
@@ -254,17 +250,44 @@ impl Tables {
         let mut found: Vec<usize> = (0..self.parked.len())
             .filter(|place| {
                 let row = &self.parked[*place];
-                row.consumer == consumer
-                    && !row.is_leased(now)
-                    && (row.due_at <= now || next(row) || self.is_in_turn(row, now))
+                row.consumer == consumer && !row.is_leased(now) && (row.due_at <= now || next(row))
             })
             .collect();
-        found.sort_by_key(|place| {
-            let row = &self.parked[*place];
-            (if self.is_in_turn(row, now) { now } else { row.due_at }, row.id)
-        });
+        found.sort_by_key(|place| (self.parked[*place].due_at, self.parked[*place].id));
         found.truncate(limit as usize);
+        self.lease(found, lease, now, waits_here)
+    }
 
+    /// Leases the deliveries whose turn has come, in order.
+    pub fn followers_in_turn(
+        &mut self,
+        consumer: &str,
+        limit: u32,
+        lease: Duration,
+        now: Monotonic,
+    ) -> Vec<ParkedDelivery> {
+        let is_free =
+            |row: &Parked| row.consumer == consumer && !row.is_leased(now) && self.is_in_turn(row, now);
+        let found = (0..self.parked.len()).filter(|place| is_free(&self.parked[*place]));
+        self.lease(found.take(limit as usize).collect(), lease, now, true)
+    }
+
+    /// Discards the dead letters that hold back an aggregate, as an operator would.
+    pub fn discard_blockers(&mut self) {
+        for row in self.parked.extract_if(.., |row| row.reason == ParkReason::Dead) {
+            for dead in self.dead.iter_mut().filter(|dead| dead.message_id == row.message.id) {
+                dead.open_since = None;
+            }
+        }
+    }
+
+    fn lease(
+        &mut self,
+        found: Vec<usize>,
+        lease: Duration,
+        now: Monotonic,
+        waits_here: bool,
+    ) -> Vec<ParkedDelivery> {
         let mut deliveries = Vec::with_capacity(found.len());
         for place in found {
             self.lease_tokens += 1;
@@ -282,6 +305,7 @@ impl Tables {
                 lease_token: token,
                 reason: row.reason,
                 overdue,
+                age: now.since(row.parked_at),
                 message,
             });
         }

@@ -48,7 +48,7 @@ impl Retry {
 
     /// Returns whether the event may have crashed a relay, and so must be claimed alone.
     fn is_suspect(&self) -> bool {
-        self.outcome == SUSPECT
+        self.attempts >= 2 && [SWEPT, SUSPECT].contains(&self.outcome)
     }
 }
 
@@ -172,14 +172,14 @@ impl Environment {
         let mut swept = Swept::default();
         for (id, retry) in expired {
             let is_old = now.since(retry.created_at) >= request.min_age_before_dead;
-            if retry.attempts >= request.attempts_max && is_old && retry.is_suspect() {
+            if retry.attempts >= request.attempts_max && is_old && retry.outcome == SUSPECT {
                 self.change_retry(Actor::Store, id, Status::Dead, SWEPT);
                 self.log
                     .met
                     .meet_if(self.history.kind(retry.content) == Kind::Crashing, Met::CrashingEventDead);
                 swept.dead += 1;
             } else {
-                let outcome = if retry.is_suspect() || retry.outcome == SWEPT { SUSPECT } else { SWEPT };
+                let outcome = if [SWEPT, SUSPECT].contains(&retry.outcome) { SUSPECT } else { SWEPT };
                 self.change_retry(Actor::Store, id, Status::New, outcome).due = now.plus(request.delay);
                 swept.returned += 1;
             }

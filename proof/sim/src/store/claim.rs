@@ -235,7 +235,7 @@ impl SimStore {
         for row in self.rows.iter_mut().filter(expired).take(request.limit as usize) {
             log.met.meet_if(row.leased_until > log.now, Met::LiveLeaseSwept);
             row.token = None;
-            let was_suspect = row.suspect();
+            let was_suspect = row.outcome == SUSPECT;
             row.outcome = if was_suspect || row.outcome == SWEPT { SUSPECT } else { SWEPT };
             let age = now.since(row.created_at);
 

@@ -103,7 +103,8 @@ impl SimStore {
     ) -> Option<Vec<(String, Held)>> {
         let token = request.token().bits();
         let by = Claimer::Leader(leader_token);
-        let is_read = |row: &Row| mode == FetchMode::Read && row.outcome != SWEPT && !row.suspect();
+        let is_read =
+            |row: &Row| mode == FetchMode::Read && row.outcome != SWEPT && row.outcome != super::row::SUSPECT;
         if !self.admits(log.now, by) && rows.iter().any(|&number| !is_read(&self.rows[number])) {
             return None;
         }

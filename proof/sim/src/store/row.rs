@@ -183,7 +183,7 @@ impl Row {
 
     /// Returns true if the row may have crashed the last relay that held it and must be claimed alone.
     pub fn suspect(&self) -> bool {
-        self.outcome == SUSPECT
+        self.attempts >= 2 && [SWEPT, SUSPECT].contains(&self.outcome)
     }
 
     /// Returns true if the broker can never accept this event.

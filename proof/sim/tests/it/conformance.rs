@@ -200,6 +200,10 @@ impl OrderedFixture for SimulatedOutbox {
         false
     }
 
+    fn wakes_followers(&self) -> bool {
+        false
+    }
+
     async fn store(&self, dead: DeadHead) -> Shared {
         self.0.table().store.set_order(Order::PerAggregate { dead });
         self.0.clone()

@@ -61,15 +61,20 @@ impl Topology {
     /// Returns whether `queue` has a single active consumer. If only the broker knows and does not answer, returns
     /// true: a consumer that assumes it merely raises the delivery count of the messages that it holds when it stops.
     pub async fn is_single_active(&self, queue: &str, connect: &ConnectOptions) -> bool {
-        let Some(written) = self.queues.iter().find(|it| it.name == queue) else { return false };
+        self.find_single_active(queue, connect).await.unwrap_or(true)
+    }
+
+    /// Like [`Self::is_single_active`], but returns `None` if the broker does not answer.
+    pub async fn find_single_active(&self, queue: &str, connect: &ConnectOptions) -> Option<bool> {
+        let Some(written) = self.queues.iter().find(|it| it.name == queue) else { return Some(false) };
         if written.default_single_active != Some(true) {
-            return written.single_active_consumer;
+            return Some(written.single_active_consumer);
         }
         let lookup = async {
             let mut broker = TopologyClient::open(connect).await.ok()?;
             Some(resolve_queue(written, &mut broker).await.ok()?.single_active_consumer)
         };
-        tokio::time::timeout(LOOKUP_TIMEOUT, Box::pin(lookup)).await.ok().flatten().unwrap_or(true)
+        tokio::time::timeout(LOOKUP_TIMEOUT, Box::pin(lookup)).await.ok().flatten()
     }
 
     /// Returns the topology with each default that the broker has, or can still get.

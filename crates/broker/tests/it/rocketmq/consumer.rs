@@ -218,7 +218,7 @@ async fn a_dead_letter_is_recorded_and_moved_to_the_groups_dead_letter_topic() {
     let mut source = world.source().await;
     let failed = Failed::refused(next(&mut source).await, "not JSON");
 
-    failed.record_dead(&NoopStore, "points-award", None).await.unwrap().unwrap();
+    failed.record_dead(&NoopStore, "points-award", None, None).await.unwrap().unwrap();
 
     assert_silent(&mut source).await;
     let topic = format!("%DLQ%{}", world.group);

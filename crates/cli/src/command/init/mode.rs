@@ -4,7 +4,6 @@
 //! no default that its table allows.
 
 use anyhow::ensure;
-use consign::service::assembly::ModeOrigin;
 use consign_config::Config;
 use consign_core::relay::Order;
 use consign_store::SourceTable;
@@ -37,7 +36,7 @@ pub fn section(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<bool>
 
 fn lacks_usable_default(draft: &Draft) -> anyhow::Result<bool> {
     let relay = draft.config()?.relay;
-    Ok(relay.mode_origin == ModeOrigin::Undecided || relay.exclusive && !draft.supports_leader)
+    Ok(relay.exclusive && !draft.supports_leader)
 }
 
 /// Notes whether the draft's source table can have ordered mode, and fails if `--ordered yes` asks for that in vain.

@@ -90,7 +90,13 @@ async fn skip(
         let reason = format!("skipped by {}: {}", audit.actor, arguments.reason);
         store
             .inbox(config)?
-            .record_dead(&DeadDelivery { consumer, business_key: None, message, reason: &reason })
+            .record_dead(&DeadDelivery {
+                consumer,
+                business_key: None,
+                message,
+                reason: &reason,
+                aggregate: None,
+            })
             .await?;
         (
             "record_skip",

@@ -97,6 +97,10 @@ impl BrokerConfig for RabbitMqConfig {
         self.topology.prefer_single_active(queue);
     }
 
+    fn has_competing_readers(&self, queue: &str) -> bool {
+        self.competing_queues.iter().any(|name| name == queue)
+    }
+
     fn keeps_returned_messages(&self, queue: &str) -> bool {
         let declared = self.topology.queues.iter().find(|declared| declared.name == queue);
         // A quorum queue counts each return towards its delivery limit, and -1 means no limit. The settings of an

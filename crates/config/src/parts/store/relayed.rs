@@ -23,7 +23,7 @@ impl Store {
         self.home.reject_open_tables(tables_beside(config, outbox)).await
     }
 
-    /// Returns the error finding with which the relay of `outbox` refuses to start in its mode, if it does.
+    /// Returns the finding with which the relay of `outbox` refuses to start in its mode, or gives up the order.
     pub async fn mode_finding(
         &self,
         config: &Config,
@@ -46,7 +46,10 @@ pub async fn check_relayed(
     opened: RelayOutbox,
 ) -> anyhow::Result<RelayOutbox> {
     let options = relay_options(config, outbox);
-    if let Some(finding) = options.engine_finding(opened.table().database()).await? {
+    let admitted = options.admit(opened.clone()).await?;
+    if !matches!(admitted, Ok(RelayOutbox::Competing(_)))
+        && let Some(finding) = options.engine_finding(opened.table().database()).await?
+    {
         bail!("{}: {}", finding.text, finding.fix);
     }
 
@@ -64,10 +67,10 @@ pub async fn check_relayed(
         }
     }
     opened.table().database().reject_open_tables(tables_beside(config, Some(outbox))).await?;
-    if let Some(finding) = options.mode_finding(opened.table().database(), &outbox_mapping(outbox)?).await? {
-        bail!("{}: {}", finding.text, finding.fix);
+    match admitted {
+        Ok(admitted) => Ok(admitted.check_schema().await?),
+        Err(finding) => bail!("{}: {}", finding.text, finding.fix),
     }
-    Ok(opened.check_schema().await?)
 }
 
 /// Returns the table of `outbox`, and the marker table if it is in the same database, so that one statement closes both.

@@ -4,6 +4,7 @@
 //! handler type, which [`AnyConsumer`] hides in a closure. That closure builds a new [`ConsumerRuntime`] on each
 //! call, because a consumer starts again after every pause.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +17,8 @@ use super::{Monitor, SharedFilter, Work};
 use crate::adapters::{AnyDestination, AnySource, OpenError, Reader, Start, consume};
 use crate::clock::ProcessClock;
 use crate::consumer::{
-    ConsumerEnd, ConsumerRuntime, ConsumerSettings, DeadLetters, Interpret, Observe, UnhandledPolicy,
+    ConsumerEnd, ConsumerRuntime, ConsumerSettings, DeadLetters, Interpret, Observe, QueueConsumers,
+    UnhandledPolicy, WaitingRules,
 };
 use crate::pause::Pauses;
 use crate::shutdown::Shutdown;
@@ -58,7 +60,7 @@ struct Dependencies<B> {
     dead_letters: Arc<DeadLetters<AnyDestination>>,
     filter: SharedFilter,
     observer: Arc<dyn Observe>,
-    parked_max: u32,
+    waiting: WaitingRules,
     settings: ConsumerSettings,
     clock: ProcessClock,
 }
@@ -75,7 +77,7 @@ impl<B: Backend> AnyConsumer<B> {
                 settings: dependencies.settings.clone(),
                 clock: dependencies.clock,
             };
-            runtime.run_with_parked_max(source, dependencies.parked_max, shutdown).boxed()
+            runtime.run_with(source, dependencies.waiting.clone(), shutdown).boxed()
         }))
     }
 }
@@ -108,16 +110,24 @@ impl<B: Backend> InboxSpec<B> {
         monitor: &Arc<dyn Monitor>,
         shutdown: &Shutdown,
     ) -> Result<(), OpenError> {
+        let mut names = BTreeMap::<String, Vec<String>>::new();
+        for ConsumerSpec { reader, .. } in &self.consumers {
+            names.entry(reader.queue_name()).or_default().push(reader.consumer.clone());
+        }
+        let queues: BTreeMap<String, QueueConsumers> =
+            names.into_iter().map(|(queue, names)| (queue, QueueConsumers::new(names))).collect();
+
         let mut consumers = Vec::new();
         for ConsumerSpec { reader, consumer, settings, parked_max, dead_letters, observer } in self.consumers
         {
             let name = reader.consumer.clone();
+            let queue = queues[&reader.queue_name()].clone();
             let dependencies = Dependencies {
                 store: self.store.clone(),
                 dead_letters: Arc::new(dead_letters),
                 filter: self.filter.clone(),
                 observer: observer.unwrap_or_else(|| monitor.observe_consumer(&name)),
-                parked_max,
+                waiting: WaitingRules { parked_max, order: reader.order.clone(), queue },
                 settings,
                 clock,
             };

@@ -1,6 +1,8 @@
 //! Decides the relay mode where the user states none. The builder and the config both call [`default_mode`], and
 //! `consign init` and the workers of the client packages leave the decision to their config.
 
+use consign_core::relay::DeadHead;
+
 /// A mode that a user can state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ModeChoice {
@@ -14,8 +16,8 @@ pub enum ModeChoice {
 pub enum ModeOrigin {
     Stated,
     Default,
-    /// No mode is stated, and none is the default. The relay does not start, but the operator's commands work.
-    Undecided,
+    /// The default for calls to third parties alone. Without its index, the relay runs in competing mode.
+    DefaultForCalls,
 }
 
 /// A place to which an outbox's events go, by what it needs to get them in order.
@@ -25,8 +27,8 @@ pub enum Receiver {
     SequentialBroker,
     /// A broker that keeps the order only if the relay waits for each confirmation, such as a FIFO queue.
     FifoBroker,
-    /// A broker that keeps no order in any mode.
-    UnorderedBroker,
+    /// A broker that keeps no order in any mode, or a handler with `ordered = false`.
+    Unordered,
     /// An HTTP destination that gets calls, and not pushes.
     ThirdParty,
     /// The HTTP handler of a consumer with `push_to`, or a worker.
@@ -57,21 +59,53 @@ impl TableKind {
     }
 }
 
-/// Returns the mode that keeps the order of each aggregate from `tables` to `receivers`, or competing mode if no receiver
-/// has an order to keep.
-///
-/// Returns `None` if the user must choose. Only ordered mode would keep the order then, but in that mode an event that
-/// fails at one receiver also stops its aggregate for the others.
-pub fn default_mode(receivers: &[Receiver], tables: &[TableKind]) -> Option<ModeChoice> {
-    let are_all = |kinds: [Receiver; 2]| receivers.iter().all(|receiver| kinds.contains(receiver));
-    // A source table has a leader in every mode, so this changes nothing for such tables.
-    if are_all([Receiver::ThirdParty, Receiver::UnorderedBroker])
-        || tables.iter().all(|table| *table == TableKind::OtherSource)
-    {
-        return Some(ModeChoice::Competing);
+/// The mode of a relay for which the user states none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DefaultMode {
+    pub choice: ModeChoice,
+    pub origin: ModeOrigin,
+    /// Whether ordered mode keeps an order for each destination, so that a failure at one delays no other.
+    pub has_separate_orders: bool,
+}
+
+impl ModeOrigin {
+    /// Returns what a dead letter does to its aggregate, unless the user states that. A third party may refuse a call for
+    /// good, and nobody could then end the wait by fixing its cause.
+    pub const fn dead_head(self) -> DeadHead {
+        match self {
+            Self::Stated | Self::Default => DeadHead::Block,
+            Self::DefaultForCalls => DeadHead::Skip,
+        }
     }
-    if are_all([Receiver::SequentialBroker, Receiver::ThirdParty]) && !tables.contains(&TableKind::InFile) {
-        return Some(ModeChoice::Exclusive);
-    }
-    (receivers.len() == 1 && !tables.contains(&TableKind::OtherSource)).then_some(ModeChoice::Ordered)
+}
+
+/// Returns the mode that keeps the order of each aggregate from `tables` to each of `receivers`, or competing mode if no
+/// receiver has an order to keep.
+pub fn default_mode(receivers: &[Receiver], tables: &[TableKind]) -> DefaultMode {
+    let has = |kind| receivers.contains(&kind);
+    let has_source = tables.iter().any(|it| matches!(it, TableKind::OrderedSource | TableKind::OtherSource));
+    let has_other_source = tables.contains(&TableKind::OtherSource);
+
+    // All receivers of a source table share one order, and a third party's outage must not stop the others.
+    let orders_calls =
+        has(Receiver::ThirdParty) && (!has_source || receivers.len() == 1 && !has_other_source);
+    let needs_claims = orders_calls
+        || has(Receiver::Handler)
+        || has(Receiver::FifoBroker)
+        || has(Receiver::SequentialBroker) && tables.contains(&TableKind::InFile);
+    // A source table has a leader in every mode, so competing mode changes nothing for such tables.
+    let choice = if tables.iter().all(|table| *table == TableKind::OtherSource) {
+        ModeChoice::Competing
+    } else if needs_claims {
+        ModeChoice::Ordered
+    } else if has(Receiver::SequentialBroker) {
+        ModeChoice::Exclusive
+    } else {
+        ModeChoice::Competing
+    };
+
+    let is_ordered = choice == ModeChoice::Ordered;
+    let has_only_calls = receivers.iter().all(|it| matches!(it, Receiver::ThirdParty | Receiver::Unordered));
+    let origin = if is_ordered && has_only_calls { ModeOrigin::DefaultForCalls } else { ModeOrigin::Default };
+    DefaultMode { choice, origin, has_separate_orders: is_ordered && !has_source && receivers.len() > 1 }
 }

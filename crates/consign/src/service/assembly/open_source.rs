@@ -5,6 +5,7 @@ use std::num::NonZeroU16;
 use std::sync::{Mutex, PoisonError};
 
 use consign_broker::custom::{Connector, CustomBroker, CustomDestination, CustomSource, Opening};
+use consign_core::consumer::ConsumerOrder;
 use consign_core::declared::MessageFormat;
 use consign_core::ports::Source;
 use tokio::time::Instant;
@@ -24,6 +25,8 @@ impl Reader {
             prefetch: NonZeroU16::MAX,
             held_bytes: usize::MAX,
             format: MessageFormat::default(),
+            order: ConsumerOrder::default(),
+            reads_alone: false,
         }
     }
 }

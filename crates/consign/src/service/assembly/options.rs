@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use consign_core::relay::{Order, RelaySettings};
 use consign_store::driver::identity;
@@ -118,33 +118,35 @@ impl RelayOptions {
         identity::order_finding(database, self.is_single_writer).await
     }
 
-    /// Returns an error finding if the relay must not start: it has no mode, or the table lacks the index of a leader or
-    /// of a default. A stated ordered mode keeps the order without its index.
+    /// Returns a finding if the table lacks the index of a leader or of a default. After an error, the relay must not start.
+    /// After a warning, it runs [without an order](Self::admit). A stated ordered mode keeps the order without its index.
     pub async fn mode_finding(
         &self,
         database: &Database,
         mapping: &OutboxMapping,
     ) -> Result<Option<Finding>, StoreError> {
         let needed = match (&self.mode, self.mode_origin) {
-            (_, ModeOrigin::Undecided) => return Ok(Some(Self::undecided_finding())),
             (RelayMode::Exclusive, _) => NeededIndex::Order,
             (RelayMode::Ordered, ModeOrigin::Default) => NeededIndex::Aggregate,
-            (RelayMode::Ordered | RelayMode::Competing | RelayMode::Source(_), _) => return Ok(None),
+            (RelayMode::Ordered, ModeOrigin::DefaultForCalls) => NeededIndex::AggregateForCalls,
+            (RelayMode::Ordered, ModeOrigin::Stated) | (RelayMode::Competing | RelayMode::Source(_), _) => {
+                return Ok(None);
+            }
         };
         missing_index_finding(database, mapping.clone(), needed).await
     }
 
-    fn undecided_finding() -> Finding {
-        Finding::error(
-            "mode-undecided",
-            "relay.mode",
-            "the relay does not start without a stated mode, because no mode suits all the destinations, handlers and \
-             tables of its events",
-            "set mode in [relay]. \"ordered\" keeps the order of each aggregate, but an event that fails at one \
-             receiver holds back its aggregate for all. \"exclusive\" keeps the order only for brokers, and needs a \
-             database server. \"competing\" keeps no order. In Rust, use `RelaySettings::ordered`, \
-             `Consign::exclusive` or `Consign::competing`",
-        )
+    /// Returns the outbox in the mode that its table allows, or the finding with which the relay refuses to start.
+    pub async fn admit(&self, opened: RelayOutbox) -> Result<Result<RelayOutbox, Finding>, StoreError> {
+        let table = opened.table();
+        Ok(match self.mode_finding(table.database(), table.mapping()).await? {
+            None => Ok(opened),
+            Some(finding) if finding.severity == Severity::Error => Err(finding),
+            Some(Finding { text, fix, .. }) => {
+                tracing::warn!(outbox = self.outbox_name, fix, "{text}");
+                Ok(RelayOutbox::Competing(table.clone()))
+            }
+        })
     }
 
     /// Returns what the outbox retains about finished publishes.

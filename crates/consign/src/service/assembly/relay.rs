@@ -94,7 +94,7 @@ impl RelaySpec {
 
     /// Spawns the relay and its background tasks on `service`.
     pub(super) fn start(
-        self,
+        mut self,
         service: &mut Service,
         clock: ProcessClock,
         monitor: &Arc<dyn Monitor>,
@@ -107,7 +107,11 @@ impl RelaySpec {
         }
         set_makes_calls(self.outbox.table(), self.destinations.values().any(|it| it.is_http()));
 
-        self.outbox.record_start(self.options.mode_origin == ModeOrigin::Default);
+        // See `RelayOptions::admit`.
+        if matches!(self.outbox, RelayOutbox::Competing(_)) {
+            self.options.settings.order = consign_core::relay::Order::Competing;
+        }
+        self.outbox.record_start(self.options.mode_origin != ModeOrigin::Stated);
         self.start_purge(service, shutdown.clone());
         #[cfg(feature = "postgres")]
         self.start_listening(service, shutdown.clone());

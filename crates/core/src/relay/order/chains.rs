@@ -21,6 +21,7 @@ use crate::event::EventId;
 use crate::lease::Claim;
 use crate::relay::Relay;
 use crate::relay::settings::{DeadHead, Order};
+use crate::route::{ReceiverId, RouteTable};
 use crate::safeguard::Safeguard;
 use crate::settle::{ReleaseCause, Settlement, Transition};
 use crate::time::{Monotonic, RandomSource};
@@ -35,8 +36,8 @@ const LOST_DELAY: Duration = Duration::from_secs(1);
 pub const BEHIND: &str = "an earlier event of its aggregate is not SENT yet";
 const BEHIND_DEAD: &str = "an earlier event of its aggregate is DEAD";
 
-/// The aggregate's type and id.
-type ChainKey = (Option<String>, String);
+/// The aggregate's type and id, and the receiver of its events.
+type ChainKey = (Option<String>, String, ReceiverId);
 
 /// The first claim of a chain.
 #[derive(Debug)]
@@ -113,20 +114,22 @@ impl Chains {
     /// Returns whether the leader may have read this row without knowing that an earlier one has failed.
     pub(crate) fn holds_back(&self, claim: &Claim) -> bool {
         let aggregate = &claim.event.aggregate;
-        let is_stalled = |id: &String| self.stalled.contains(&(aggregate.kind.clone(), id.clone()));
+        // The destinations of a source table share one order.
+        let is_stalled =
+            |id: &String| self.stalled.contains(&(aggregate.kind.clone(), id.clone(), ReceiverId::default()));
         claim.lease.is_in_sequence
             && self.has_stalled_aggregates()
             && aggregate.id.as_ref().is_some_and(is_stalled)
     }
 
     /// Adds a claim to its aggregate's chain. Returns the claim if it can be published now.
-    pub(crate) fn add_claim(&mut self, claim: Claim) -> Option<Claim> {
+    pub(crate) fn add_claim(&mut self, claim: Claim, routes: &RouteTable) -> Option<Claim> {
         if self.order == Order::Competing || Safeguard::Chain.is_disabled_by_test() {
             return Some(claim);
         }
         let aggregate = &claim.event.aggregate;
         let Some(id) = &aggregate.id else { return Some(claim) };
-        let key = (aggregate.kind.clone(), id.clone());
+        let key = (aggregate.kind.clone(), id.clone(), routes.receiver_of(&claim.event));
         if let Some(followers) = self.followers.get_mut(&key) {
             self.rows += 1;
             self.weight += claim.weight();
@@ -171,7 +174,9 @@ impl Chains {
             | (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Skip })
             | (_, Order::Competing) => return Vec::new(),
             (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Block })
-                if settlement.unblocks() || Safeguard::ChainStopsAtDead.is_disabled_by_test() =>
+                if settlement.unblocks()
+                    || !self.waits_for_dead_letter(settlement)
+                    || Safeguard::ChainStopsAtDead.is_disabled_by_test() =>
             {
                 return Vec::new();
             }
@@ -184,6 +189,11 @@ impl Chains {
             }
         };
         self.cut_chain(settlement, delay, why)
+    }
+
+    fn waits_for_dead_letter(&self, settlement: &Settlement) -> bool {
+        let head = self.heads.get(&(settlement.id().clone(), settlement.token().bits()));
+        head.is_none_or(|Head { aggregate: (_, _, receiver), .. }| receiver.waits_for_dead_letters())
     }
 
     /// Ends the chain whose head `settlement` belongs to, and releases its followers with `delay`.

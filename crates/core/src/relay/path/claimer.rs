@@ -153,7 +153,7 @@ impl<D: RandomSource> Relay<D> {
             if self.chains.holds_back(&claim) {
                 self.push_settlement(now, claim.release_behind());
             } else {
-                publishable.extend(self.chains.add_claim(claim));
+                publishable.extend(self.chains.add_claim(claim, &self.routes));
             }
         }
         for claim in self.release_beyond_quotas(now, publishable) {

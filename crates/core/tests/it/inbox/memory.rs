@@ -118,6 +118,11 @@ impl Memory {
         self.state().faults.push_back(fault);
     }
 
+    /// Reads or changes the rows that hold back aggregates.
+    pub fn with_holders<T>(&self, visit: impl FnOnce(&mut Vec<Holder>) -> T) -> T {
+        visit(&mut self.state().holders)
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap()
     }
@@ -349,7 +354,10 @@ impl InboxStore for Memory {
     async fn record_dead(&self, dead: &DeadDelivery<'_>) -> Result<(), StoreError> {
         self.step(Step::RecordDead)?;
         let key = dead.business_key.unwrap_or("no key");
-        self.state().dead.push(format!("{} {key}: {}", dead.consumer, dead.reason));
+        let mut state = self.state();
+        state.dead.push(format!("{} {key}: {}", dead.consumer, dead.reason));
+        let holder = |aggregate: &str| Holder { aggregate: aggregate.into(), id: 0, is_leased: false };
+        state.holders.extend(dead.aggregate.map(holder));
         Ok(())
     }
 }
@@ -371,7 +379,16 @@ impl Parking for Memory {
         Ok(Vec::new())
     }
 
-    async fn holders(&self, _: &str, _: &[&str]) -> Result<Vec<Holder>, StoreError> {
+    async fn followers_in_turn(
+        &self,
+        _: consign_core::ports::FollowerSearch<'_>,
+        _: u32,
+        _: Duration,
+    ) -> Result<Vec<ParkedDelivery>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    async fn holders(&self, _: &[String], _: &[&str]) -> Result<Vec<Holder>, StoreError> {
         self.step(Step::ReadHolders)?;
         Ok(self.state().holders.clone())
     }

@@ -1,14 +1,15 @@
 //! The order of an aggregate's deliveries while one of them fails.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use consign_core::consumer::{AnyReceipt, ConsumerTotals, DeadLetters, aggregate_of};
+use consign_core::consumer::{AnyReceipt, ConsumerTotals, DeadLetters, OrderScope, aggregate_of};
 use consign_core::delivery::{Delivery, KEY_HEADER, Message};
 use consign_core::filter::Hint;
 use consign_core::guard::{Guard, Step as GuardStep, Transitions};
 use consign_core::inbox::Unit;
 use consign_core::operation::Operation;
-use consign_core::ports::{ParkReason, ParkedDelivery, StoreError};
+use consign_core::ports::{Holder, ParkReason, ParkedDelivery, StoreError};
 
 use super::memory::{Award, Fault, Handle, Memory, Step};
 use super::worker::{Consumer, START, unavailable_store};
@@ -31,6 +32,26 @@ fn healthy(consumer: &Consumer, key: &str) -> TestUnit {
 
 fn failing(consumer: &Consumer, key: &str) -> TestUnit {
     Unit { handler: refused(), ..healthy(consumer, key) }
+}
+
+const ROW: i64 = 9;
+
+/// Turns a delivery into one that was parked `age` ago.
+fn leased(consumer: &Consumer, unit: TestUnit, reason: ParkReason, age: Duration) -> TestUnit {
+    let message = unit.delivery.message;
+    let row = ParkedDelivery { id: ROW, lease_token: "t".into(), reason, overdue: true, age, message };
+    let (delivery, _) =
+        AnyReceipt::from_parked(Arc::new(consumer.memory.clone()), row, START.plus(seconds(10)));
+    Unit { delivery, operation: unit.operation, handler: unit.handler }
+}
+
+fn with_bare_key(mut unit: TestUnit) -> TestUnit {
+    unit.delivery.message = with_headers(&[(KEY_HEADER, "k")]);
+    unit
+}
+
+fn held(consumer: &Consumer) -> Vec<String> {
+    consumer.memory.with_holders(|rows| rows.iter().map(|holder| holder.aggregate.clone()).collect())
 }
 
 fn process(consumer: &Consumer, units: impl Into<Vec<TestUnit>>) -> ConsumerTotals {
@@ -116,26 +137,98 @@ fn a_requeued_dead_letter_does_not_wait_for_a_later_delivery_that_fails() {
     for (reason, applied) in [(ParkReason::Requeued, 1), (ParkReason::Behind, 0)] {
         let it = &Consumer::new(Memory::default());
         process(it, [failing(it, "a2")]);
-        let Unit { delivery, operation, handler } = healthy(it, "a1");
-        let row = ParkedDelivery {
-            id: 9,
-            lease_token: "t".into(),
-            reason,
-            overdue: true,
-            message: delivery.message,
-        };
-        let (delivery, _) =
-            AnyReceipt::from_parked(Arc::new(it.memory.clone()), row, START.plus(seconds(10)));
 
-        assert_eq!(process(it, [Unit { delivery, operation, handler }]).applied, applied, "{reason:?}");
+        assert_eq!(
+            process(it, [leased(it, healthy(it, "a1"), reason, seconds(0))]).applied,
+            applied,
+            "{reason:?}"
+        );
     }
+}
+
+#[test]
+fn a_requeued_dead_letter_that_has_kept_its_place_waits_for_an_earlier_delivery() {
+    let it = &Consumer::new(Memory::default());
+    process(it, [failing(it, "a1")]);
+    it.memory.with_holders(|rows| rows.push(Holder { aggregate: "a".into(), id: ROW, is_leased: true }));
+
+    assert_eq!(process(it, [leased(it, healthy(it, "a2"), ParkReason::Requeued, seconds(0))]).applied, 0);
+}
+
+/// Fails the delivery from `unit` in its last attempt, after a success of another one. Returns what it then holds back.
+fn held_by_dead_letter(it: &Consumer, unit: impl Fn() -> TestUnit) -> Vec<String> {
+    process(it, [unit()]);
+    process(it, [healthy(it, "-other")]);
+    it.memory.with_holders(Vec::clear);
+
+    let mut last = unit();
+    last.delivery.message.delivery_count = 100;
+    assert_eq!(process(it, [leased(it, last, ParkReason::Retry, seconds(0))]).dead, 1);
+    held(it)
+}
+
+#[test]
+fn a_dead_letter_holds_back_its_aggregate_unless_a_guard_would_skip_it_or_it_has_only_a_key() {
+    let guard = || Some(Guard { aggregate: "a".into(), step: GuardStep::ApplyIfNewer { version: 1 } });
+    let [plain, guarded, keyed] = &[(); 3].map(|()| Consumer::new(Memory::default()));
+
+    let with_guard =
+        || Unit { operation: Operation { guard: guard(), ..operation("a1", 1) }, ..failing(guarded, "a1") };
+
+    assert_eq!(held_by_dead_letter(plain, || failing(plain, "a1")), ["a"]);
+    assert_eq!(held_by_dead_letter(guarded, with_guard), [""; 0]);
+    assert_eq!(held_by_dead_letter(keyed, || with_bare_key(failing(keyed, "a1"))), [""; 0]);
+}
+
+#[test]
+fn only_a_bare_key_is_held_back_for_a_limited_time() {
+    for (scope, is_bare, minutes, is_held) in [
+        (OrderScope::Aggregates, false, 1000, true),
+        (OrderScope::Aggregates, true, 14, true),
+        (OrderScope::Aggregates, true, 15, false),
+        (OrderScope::Keys, true, 1000, true),
+        (OrderScope::Nothing, false, 0, false),
+    ] {
+        let mut it = Consumer::new(Memory::default());
+        it.worker.order.scope = scope;
+        let unit = if is_bare { with_bare_key(failing(&it, "a1")) } else { failing(&it, "a1") };
+
+        process(&it, [leased(&it, unit, ParkReason::Retry, Duration::from_mins(minutes))]);
+
+        assert_eq!(!held(&it).is_empty(), is_held, "{scope:?}, {is_bare}, {minutes}");
+    }
+}
+
+#[test]
+fn a_delivery_waits_under_the_name_of_its_guard_if_an_earlier_one_has_that() {
+    let it = &Consumer::new(Memory::default());
+    it.memory.with_holders(|rows| rows.push(Holder { aggregate: "order:1".into(), id: 1, is_leased: false }));
+    let guard = Some(Guard { aggregate: "order:1".into(), step: GuardStep::ApplyIfNewer { version: 2 } });
+
+    process(it, [Unit { operation: Operation { guard, ..operation("a2", 1) }, ..healthy(it, "a2") }]);
+
+    assert_eq!(held(it), ["order:1", "order:1"]);
+}
+
+#[test]
+fn only_the_end_of_a_parked_delivery_frees_its_aggregate() {
+    let it = &Consumer::new(Memory::default());
+    let retried =
+        [healthy(it, "a1"), failing(it, "b1")].map(|unit| leased(it, unit, ParkReason::Retry, seconds(0)));
+
+    let report = it.process_batch(retried.into_iter().chain([healthy(it, "c1")]).collect(), false);
+
+    assert_eq!(Vec::from_iter(report.freed), ["a"]);
 }
 
 #[test]
 fn a_follower_that_is_too_large_to_be_parked_is_applied_instead_of_dead_lettered() {
     let it = &Consumer::new(Memory::default());
     process(it, [failing(it, "a1")]);
-    it.memory.fail_next(Fault::Fails(Step::Park, StoreError::Data("too large".into())));
+    // Together with the next one, and then alone.
+    for _ in 0..2 {
+        it.memory.fail_next(Fault::Fails(Step::Park, StoreError::Data("too large".into())));
+    }
 
     let totals = process(it, [healthy(it, "a2"), healthy(it, "a3")]);
 

@@ -18,6 +18,7 @@ fn parked(memory: &Memory) -> (Delivery<AnyReceipt<Handle, Memory>>, Wait) {
         lease_token: "token".into(),
         reason: ParkReason::Gap,
         overdue: true,
+        age: seconds(0),
         message: Message { id: Some("e1".into()), ..Message::default() },
     };
     AnyReceipt::from_parked(Arc::new(memory.clone()), parked, START.plus(seconds(10)))

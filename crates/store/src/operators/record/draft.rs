@@ -219,6 +219,7 @@ pub(crate) const fn reason_word(reason: ParkReason) -> &'static str {
         ParkReason::Requeued => "REQUEUED",
         ParkReason::Held => "HELD",
         ParkReason::Behind => "BEHIND",
+        ParkReason::Dead => "DEAD",
     }
 }
 
@@ -229,6 +230,7 @@ pub(crate) fn reason_of(word: &str) -> ParkReason {
         "REQUEUED" => ParkReason::Requeued,
         "HELD" => ParkReason::Held,
         "BEHIND" => ParkReason::Behind,
+        "DEAD" => ParkReason::Dead,
         _ => ParkReason::Retry,
     }
 }
@@ -314,7 +316,7 @@ fn joined_headers(headers: &Headers) -> BTreeMap<String, String> {
     joined
 }
 
-fn digest<const N: usize>(parts: [&[u8]; N]) -> String {
+pub(crate) fn digest<const N: usize>(parts: [&[u8]; N]) -> String {
     let mut hash = Sha256::new();
     for part in parts {
         hash.update(part);

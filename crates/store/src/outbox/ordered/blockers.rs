@@ -6,10 +6,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use consign_core::chain_plan::in_places;
 use consign_core::failure::FailureReason;
 use consign_core::ports::StoreError;
 use consign_core::relay::{DeadHead, Order};
 
+use super::claim::read_schedule;
 use super::followers::SHORT_DELAY_MAX;
 use crate::driver::database::Backend;
 use crate::driver::session::Row;
@@ -76,6 +78,8 @@ pub(in crate::outbox) struct SampledRow {
     event_id: String,
     aggregate_type: Option<String>,
     aggregate_id: Option<String>,
+    /// The number of its destination, if each has its own order.
+    receiver: i64,
     due_at: Option<String>,
     /// `None` if only an earlier event or a relay makes this one wait.
     cause: Option<BlockerCause>,
@@ -87,6 +91,7 @@ impl SampledRow {
             event_id,
             aggregate_type: read_text(row, "aggregate_type")?,
             aggregate_id: read_text(row, "aggregate_id")?,
+            receiver: if row.has("receiver") { row.get("receiver")? } else { 0 },
             due_at: read_text(row, "due_at")?,
             cause: read_cause(row)?,
         })
@@ -180,9 +185,15 @@ pub async fn find_blockers<D: Backend>(
     let prepared = outbox.prepared().await?;
     let select = outbox.search_query(BLOCKER_SAMPLE, &prepared, []);
     let select = select.set("within", micros(SHORT_DELAY_MAX)).set("limit", SAMPLE_ROWS);
-    let read =
-        |row: &Row| prepared.ids.find(row, "event_id")?.map(|id| SampledRow::read(id, row)).transpose();
+    let read = |row: &Row| {
+        let Some(id) = prepared.ids.find(row, "event_id")? else { return Ok(None) };
+        Ok(Some((SampledRow::read(id, row)?, read_schedule(row)?)))
+    };
     let mut rows: Vec<_> = outbox.store().list(select, read).await?.into_iter().flatten().collect();
+    if source.is_none() {
+        rows = in_places(rows, true, |(_, schedule)| *schedule);
+    }
+    let mut rows: Vec<SampledRow> = rows.into_iter().map(|(row, _)| row).collect();
     let has_blocker = rows.iter().any(|row| row.cause.is_some());
     if let Some(table) = source.filter(|table| has_blocker || table.available_at.is_some()) {
         rows.extend(outbox.intake(table.clone()).sample_pending_rows(SAMPLE_ROWS).await?);
@@ -193,9 +204,9 @@ pub async fn find_blockers<D: Backend>(
 /// Returns the first blocker of each aggregate, with its followers. `rows` must be in the order of publishing.
 fn first_blockers(rows: Vec<SampledRow>) -> impl Iterator<Item = Blocker> {
     let mut blockers = BTreeMap::<_, Blocker>::new();
-    for SampledRow { event_id, aggregate_type, aggregate_id, due_at, cause } in rows {
+    for SampledRow { event_id, aggregate_type, aggregate_id, receiver, due_at, cause } in rows {
         let Some(aggregate_id) = aggregate_id else { continue };
-        let key = (aggregate_type.clone(), aggregate_id.clone());
+        let key = (aggregate_type.clone(), aggregate_id.clone(), receiver);
         match (blockers.get_mut(&key), cause) {
             // An event that is not due would wait anyway.
             (Some(_), Some(BlockerCause::NotDue)) | (None, None) => {}

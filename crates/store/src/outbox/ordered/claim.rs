@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use consign_core::chain_plan::{
-    DEAD_DELAY, Limits, Planned, WOKEN_DELAY, Waiting, chains_wanted, plan, unbroken,
+    DEAD_DELAY, Limits, Planned, Schedule, WOKEN_DELAY, Waiting, chains_wanted, in_places, plan, unbroken,
 };
 use consign_core::failure::FailureReason;
 use consign_core::lanes::Lane;
@@ -46,6 +46,8 @@ const CHAINS_MAX: usize = 32;
 const LATER_FOLLOWERS_MAX: u32 = 2_000;
 /// The most rows that one statement postpones.
 const POSTPONED_MAX: usize = 4_096;
+/// The most rows that are read of a chain that begins with delayed rows, to find the place of the first.
+const DELAYED_ROWS_MAX: u32 = 4_096;
 /// A row with a shorter delay was never scheduled; see `@is_scheduled` in `ordered_macros.sql`.
 const SCHEDULE_MIN: Duration = Duration::from_secs(10);
 
@@ -325,8 +327,36 @@ impl OrderedClaim {
         Ok(rows.map(|row| row.map(due)).collect::<Result<_, _>>()?)
     }
 
-    /// Reads the chains in `wanted`, each given as its head's id and a number of rows. Returns them by head.
+    /// Reads the chains in `wanted`, each given as its head's id and a number of rows. Returns them by head, and
+    /// in the order of their places.
     async fn chains(
+        &self,
+        session: &mut Session<'_>,
+        wanted: &[(String, u32)],
+    ) -> Result<BTreeMap<String, Vec<Waiting>>, UnitError> {
+        let mut chains = BTreeMap::new();
+        let mut to_read = wanted.to_vec();
+        while !to_read.is_empty() {
+            let mut in_sequence = self.read_chains(session, &to_read).await?;
+            to_read.retain_mut(|(head, length)| {
+                let Some(rows) = in_sequence.remove(head) else { return false };
+                let are_all = rows.len() < *length as usize || *length >= DELAYED_ROWS_MAX;
+                let rows = in_places(rows, are_all, |row| row.schedule);
+                // If all rows are delayed, a later one may precede them.
+                let needs_more = rows.is_empty();
+                if needs_more {
+                    *length = length.saturating_mul(8).min(DELAYED_ROWS_MAX);
+                } else {
+                    chains.insert(head.clone(), rows);
+                }
+                needs_more
+            });
+        }
+        Ok(chains)
+    }
+
+    /// Like [`Self::chains`], in the order of the sequence. A chain may have more rows than were asked for.
+    async fn read_chains(
         &self,
         session: &mut Session<'_>,
         wanted: &[(String, u32)],
@@ -426,7 +456,7 @@ impl OrderedClaim {
 
     /// Reads a row of a page or chain; `None` if its id or its head's id is unusable. The columns are
     /// `event_id`, `head`, `held`, `dead`, `wait_micros`, `payload_bytes`, `attempts`, `swept`, `suspect`,
-    /// `last_error`, `lane` and `marked`.
+    /// `last_error`, `lane`, `marked`, `delay_micros` and `age_micros`.
     fn decode_waiting_row(&self, row: &Row) -> Result<Option<Waiting>, sqlx::Error> {
         let ids = &self.prepared.ids;
         let (Some(id), Some(head)) = (ids.find(row, 0)?, ids.find(row, 1)?) else {
@@ -451,6 +481,14 @@ impl OrderedClaim {
             has_failed: has_failed && !is_swept,
             lane: Lane::from_stored(row.get(10)?),
             was_postponed: flag(11)? && self.statements.followers.is_some(),
+            // The due time of a source table's row may be the backoff of a former poller.
+            schedule: if self.leader_token.is_some() { Schedule::default() } else { read_schedule(row)? },
         }))
     }
+}
+
+/// Reads the columns of `@schedule_columns`. A row without `created_at` keeps its place in the sequence.
+pub(super) fn read_schedule(row: &Row) -> Result<Schedule, sqlx::Error> {
+    let times = row.get::<Option<i64>>("age_micros")?.zip(row.get::<Option<i64>>("delay_micros")?);
+    Ok(times.map(|(age_micros, delay_micros)| Schedule { age_micros, delay_micros }).unwrap_or_default())
 }

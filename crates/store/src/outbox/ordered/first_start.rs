@@ -1,7 +1,7 @@
 //! The first start of an outbox in ordered mode.
 //!
-//! Until then its dead letters blocked nothing. If ordered mode comes as a default, as in an upgrade from 0.1.0, they
-//! must not begin to block, so the first relay marks them. It never does so on an outbox that has run in ordered mode.
+//! Until then its dead letters blocked nothing. They must not begin
+//! to block, so the first relay marks them. It never does so on an outbox that has run in ordered mode.
 //! The rows of its partitions show that. An outbox without partitions gets an entry in `consign_process` instead.
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,15 +27,19 @@ const SUBJECT_CHARACTERS_MAX: usize = 128;
 #[derive(Debug, Default)]
 pub(super) struct Start {
     is_pending: AtomicBool,
-    /// Whether the user has not chosen ordered mode.
-    is_default: AtomicBool,
+    /// Whether the lack of a record proves that the outbox has never run in ordered mode.
+    is_first_if_unrecorded: AtomicBool,
 }
 
 impl<D: Backend> OrderedOutbox<D> {
     /// Makes the first claim or rebalance record that the outbox runs in ordered mode. If it does so for the first time,
-    /// and only as a default, its dead letters will block nothing.
-    pub fn record_start(&self, is_default: bool) {
-        self.shared.start.is_default.store(is_default, Ordering::Relaxed);
+    /// its dead letters will block nothing.
+    ///
+    /// Up to data format 9, SQLite and a source table kept no record. With a stated mode, their dead letters may have been
+    /// blocking, and go on doing so.
+    pub fn record_start(&self, is_default: bool, is_retry_table: bool) {
+        let has_always_recorded = !is_retry_table && !self.outbox.dialect().locks_all;
+        self.shared.start.is_first_if_unrecorded.store(is_default || has_always_recorded, Ordering::Relaxed);
         self.shared.start.is_pending.store(true, Ordering::Release);
     }
 
@@ -45,7 +49,7 @@ impl<D: Backend> OrderedOutbox<D> {
         if !start.is_pending.load(Ordering::Acquire) {
             return Ok(());
         }
-        match Box::pin(self.start(start.is_default.load(Ordering::Relaxed))).await {
+        match Box::pin(self.start(start.is_first_if_unrecorded.load(Ordering::Relaxed))).await {
             Ok(()) => {}
             // Without a table for the record, each start would look like the first one.
             Err(error) if is_missing(&error) => {}
@@ -59,11 +63,11 @@ impl<D: Backend> OrderedOutbox<D> {
         Ok(())
     }
 
-    async fn start(&self, is_default: bool) -> Result<(), StoreError> {
-        if !is_default && self.settings().partitions > 0 || self.has_run_in_order().await? {
+    async fn start(&self, is_first_if_unrecorded: bool) -> Result<(), StoreError> {
+        if self.has_run_in_order().await? {
             return Ok(());
         }
-        while is_default && self.mark_dead_letters().await? >= u64::from(PAGE_ROWS) {}
+        while is_first_if_unrecorded && self.mark_dead_letters().await? >= u64::from(PAGE_ROWS) {}
         if self.settings().partitions == 0 {
             self.outbox.store().hold(&self.entry_subject(), "relay", "", ENTRY_LIFETIME).await?;
         }

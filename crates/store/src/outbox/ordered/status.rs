@@ -35,7 +35,7 @@ impl<D: Backend> OrderedOutbox<D> {
         let blocked = Sql::with_flags(
             self.outbox.dialect(),
             BLOCKED_SELECT,
-            self.outbox.mapping().names(),
+            &prepared.names,
             &prepared.shape,
             flags,
         );

@@ -52,10 +52,32 @@
     @printed("resolved_at") AS resolved_at,
     "resolution" AS resolution
 
--- Whether a failed parked message holds back its aggregate: for a limited time, and then only while its retry is due.
+-- Whether a parked row has a place in the order of its aggregate. One with a version belongs to a sequential guard, which keeps
+-- the order itself. PostgreSQL's index has the reason before the aggregate, so the reasons are listed.
 
--- @define still_holds_back
-("parked_at" > @before(@now, :age) OR "due_at" <= @now)
+-- @define reasons_with_place
+'BEHIND', 'DEAD', 'HELD', 'REQUEUED', 'RETRY'
+-- @define has_place
+"reason" IN (@reasons_with_place) AND "aggregate" IS NOT NULL AND "version" IS NULL
+
+-- What follows FROM to select those rows of the listed consumers and aggregates, and a join with the rows of one aggregate.
+
+-- @define rows_of_listed_aggregates
+"consign_parked_delivery" @force_index("idx_gap")
+    WHERE "consumer_name" IN (:consumers) AND @has_place AND "aggregate" IN (:keys)
+-- @define join_followers(of)
+@join_in_order "consign_parked_delivery" AS waiting @force_index("idx_gap")
+    ON waiting."consumer_name" = :consumer AND waiting."reason" = 'BEHIND' AND waiting."aggregate" = {of}."aggregate"
+
+-- Whether a parked row is a message that waits. The other rows only keep the place of a dead letter.
+
+-- @define is_waiting_message
+"reason" <> 'DEAD'
+
+-- When a parked message is tried next. No time makes one due that waits behind another.
+
+-- @define next_try
+CASE WHEN "reason" <> 'BEHIND' THEN @printed("due_at") END
 
 -- Whether a marker has a timestamp that can be compared, and whether it lacks one.
 

@@ -19,4 +19,5 @@ SELECT "consumer_name",
     'parked',
     COUNT(*)
 FROM "consign_parked_delivery"
+WHERE @is_waiting_message
 GROUP BY "consumer_name";

@@ -12,6 +12,7 @@ SELECT "id" AS id,
     "payload" AS payload,
     "reason" AS reason,
     @integer("attempts") AS attempts,
+    @micros_between("parked_at", @now) AS age_micros,
     "due_at" <= @now
         AND NOT EXISTS (
             SELECT 1

@@ -9,7 +9,8 @@ SELECT "content_digest" AS content_digest,
     "headers" AS headers,
     "detail" AS detail,
     @integer("attempts") AS attempts,
-    @printed("due_at") AS due_at
+    @next_try AS due_at,
+    @is_waiting_message AS is_waiting
 FROM "consign_parked_delivery"
 WHERE "consumer_name" = :consumer
     AND "content_digest" IN (:keys);

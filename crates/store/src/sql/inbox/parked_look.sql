@@ -1,14 +1,13 @@
--- Purpose: polls for parked messages that are due, and for out-of-order (GAP) messages whose version is now next. Also
---   shows whether any message that is not due yet waits BEHIND another one.
+-- Purpose: polls for parked messages that are due, and for out-of-order (GAP) messages whose version is now next.
 -- Locks: none, so that idle consumers block nothing.
 -- Index: (consumer_name, due_at), in order; the one on aggregates, then the primary key of "consign_progress". MySQL's index on
---   aggregates lacks the reason, so it may choose the rows that are not due yet instead. A due backlog is then not read.
+--   aggregates lacks the reason, so it may choose the rows that are due later instead. A due backlog is then not read,
+--   and neither are the rows that are never due.
 -- Guards: rows with a live lease are skipped. A GAP message whose own version was applied in the meantime is returned too; its
 --   transaction then finds it stale.
 (
     SELECT "id" AS id,
-        FALSE AS next,
-        FALSE AS behind
+        FALSE AS next
     FROM "consign_parked_delivery" @force_index("idx_due")
     WHERE "consumer_name" = :consumer
         AND "due_at" <= @now
@@ -19,8 +18,7 @@
 UNION ALL
 (
     SELECT parked."id" AS id,
-        TRUE AS next,
-        FALSE AS behind
+        TRUE AS next
     FROM "consign_parked_delivery" AS parked @force_index("idx_gap", "idx_due")
     @join_in_order "consign_progress" AS progress
         ON progress."consumer_name" = parked."consumer_name"
@@ -31,18 +29,7 @@ UNION ALL
         AND parked."reason" = 'GAP'
         AND progress."version" >= parked."version" - 1
         AND parked."due_at" > @now
+        AND parked."due_at" <= @after(@now, :within)
         AND (parked."locked_until" IS NULL OR parked."locked_until" <= @now)
     LIMIT :limit
-)
-UNION ALL
-(
-    SELECT "id" AS id,
-        FALSE AS next,
-        TRUE AS behind
-    FROM "consign_parked_delivery" @force_index("idx_gap", "idx_due")
-    WHERE "consumer_name" = :consumer
-        AND "reason" = 'BEHIND'
-        AND "aggregate" IS NOT NULL
-        AND "due_at" > @now
-    LIMIT 1
 );

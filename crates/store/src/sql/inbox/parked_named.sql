@@ -11,6 +11,7 @@ SELECT "id" AS id,
     "reason" AS reason,
     "detail" AS detail,
     @integer("attempts") AS attempts,
+    @micros_between("parked_at", @now) AS age_micros,
     "due_at" <= @now AS overdue
 FROM "consign_parked_delivery"
 WHERE "consumer_name" = :consumer

@@ -5,8 +5,9 @@ SELECT "business_key" AS business_key,
     "message_id" AS message_id,
     "detail" AS detail,
     @integer("attempts") AS attempts,
-    @printed("due_at") AS due_at
+    @next_try AS due_at
 FROM "consign_parked_delivery"
 WHERE "consumer_name" = :consumer
+    AND @is_waiting_message
     AND ("business_key" = :name OR "message_id" = :name)
 LIMIT 100;

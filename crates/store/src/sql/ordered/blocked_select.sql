@@ -8,12 +8,14 @@ SELECT @text(dead."aggregate_id") AS aggregate_id,
     dead."event_id" AS event_id
 -- ? aggregate_type: , @text(dead."aggregate_type") AS aggregate_type
 FROM (
-    SELECT "event_id", "aggregate_id",
+    SELECT "event_id", "aggregate_id", "created_at",
+-- ? receiver: "event_type",
+-- ? receiver destination: "destination",
 -- ? aggregate_type: "aggregate_type",
         COALESCE("created_at", @undated) AS earliest, -- ? !sequence
 -- ? sequence: "sequence" AS earliest,
-        COUNT(*) OVER (@by_aggregate) AS events,
-        ROW_NUMBER() OVER (@by_aggregate ORDER BY @aggregate_order(listed)) AS place
+        COUNT(*) OVER (@by_aggregate(listed)) AS events,
+        ROW_NUMBER() OVER (@by_aggregate(listed) ORDER BY @aggregate_order(listed)) AS place
     FROM "outbox_event" AS listed
     WHERE @rarely ("status" = 'DEAD')
         AND "aggregate_id" IS NOT NULL
@@ -22,11 +24,13 @@ FROM (
 -- ? kept: LEFT
 JOIN "outbox_event" AS waiting
     ON waiting."aggregate_id" = dead."aggregate_id"
--- ? aggregate_type: AND @same(waiting."aggregate_type", dead."aggregate_type")
+        @and_same_order(waiting, dead)
         AND waiting."status" = 'NEW'
         AND NOT @is_scheduled(waiting)
-        AND waiting."created_at" >= dead.earliest -- ? !sequence
--- ? sequence: AND waiting."sequence" > dead.earliest
+        AND (@is_created_before_due(dead, waiting)
+            OR waiting."created_at" >= dead.earliest -- ? !sequence
+-- ? sequence: OR waiting."sequence" > dead.earliest
+        )
 WHERE dead.place = 1
 GROUP BY dead."aggregate_id", dead."event_id"
 -- ? aggregate_type: , dead."aggregate_type"

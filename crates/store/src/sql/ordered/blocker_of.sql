@@ -16,14 +16,14 @@ FROM (
         COALESCE(
 -- ? block: (SELECT dead."event_id" FROM "outbox_event" AS dead
 -- ? block:     WHERE @same_aggregate(dead, follower) AND dead."status" = 'DEAD'
--- ? block:         AND @precedes(dead, follower) AND @is_in_order(dead)
+-- ? block:         AND @is_dead_before(dead, follower) AND @is_in_order(dead)
 -- ? block:     ORDER BY @aggregate_order(dead) LIMIT 1),
             (SELECT sending."event_id" FROM "outbox_event" AS sending
                 WHERE @same_aggregate(sending, follower) AND sending."status" = 'SENDING'
                 ORDER BY @aggregate_order(sending) LIMIT 1),
             (SELECT earlier."event_id" FROM "outbox_event" AS earlier
                 WHERE @same_aggregate(earlier, follower) AND earlier."status" = 'NEW'
-                    AND @precedes(earlier, follower) AND NOT @is_scheduled(earlier)
+                    AND @goes_before(earlier, follower) AND NOT @is_scheduled(earlier)
                 ORDER BY @aggregate_order(earlier) LIMIT 1)
         ) AS consign_blocker
     FROM "outbox_event" AS follower

@@ -8,7 +8,10 @@ SELECT sampled."event_id" AS event_id,
     sampled.consign_due_at AS due_at,
     sampled.consign_ready AS is_ready,
     sampled.consign_retried AS has_attempts,
-    sampled.consign_error AS last_error
+    sampled.consign_error AS last_error,
+    sampled.consign_receiver AS receiver,
+    sampled.delay_micros AS delay_micros,
+    sampled.age_micros AS age_micros
 FROM (
     SELECT @index_hint(listed, "idx_pending")
         "event_id", "aggregate_id", "created_at",
@@ -18,6 +21,9 @@ FROM (
         @is_ready(listed) AS consign_ready,
         @has_attempts(listed) AS consign_retried,
         @last_error_of(listed) AS consign_error,
+-- ? receiver: @integer(@receiver(listed)) AS consign_receiver,
+-- ? !receiver: @integer(0) AS consign_receiver,
+        @schedule_columns(listed),
         @is_scheduled(listed) AS consign_scheduled
     FROM "outbox_event" AS listed @ignore_order_index
     WHERE "status" IN ('NEW', 'SENDING')

@@ -12,9 +12,43 @@
 -- ? !sequence: (COALESCE({row}."created_at", @undated), {row}."event_id")
 -- ? !sequence:     < (COALESCE({other}."created_at", @undated), {other}."event_id")
 
+-- If each destination has its own order, an aggregate counts as another one for each. receivers.rs then replaces @receiver.
+
+-- @define receiver(row)
+LENGTH({row}."event_type")
+-- @define bytes_of(hex)
+X'{hex}'
 -- @define same_aggregate(row, of)
 {row}."aggregate_id" = {of}."aggregate_id"
+    @and_same_order({row}, {of})
+-- @define and_same_order(row, of)
 -- ? aggregate_type: AND @same({row}."aggregate_type", {of}."aggregate_type")
+-- ? receiver: AND @receiver({row}) = @receiver({of})
+
+-- A delayed row takes its place at its due time (core/src/chain_plan/schedule.rs). Up to ten seconds may be a clock that is ahead.
+
+-- @define requested_delay(row)
+-- ? !delay: 0
+-- ? delay: @delay_of({row}.)
+-- @define is_created_before_due(row, delayed)
+-- ? !delay: FALSE
+-- ? delay: COALESCE(@requested_delay({delayed}) > 10000000
+-- ? delay:     AND @micros_between({delayed}."created_at", {row}."created_at") < @requested_delay({delayed}), FALSE)
+-- @define is_due_later(row, other)
+-- ? !delay: FALSE
+-- ? delay: COALESCE(@requested_delay({row}) > 10000000
+-- ? delay:     AND @micros_between({row}."created_at", {other}."created_at") + @requested_delay({other})
+-- ? delay:         < @requested_delay({row}), FALSE)
+-- @define goes_before(row, other)
+(@precedes({row}, {other}) AND NOT @is_due_later({row}, {other}) OR @precedes({other}, {row}) AND @is_due_later({other}, {row}))
+-- @define schedule_columns(row)
+@integer(@requested_delay({row})) AS delay_micros,
+    @micros_between({row}."created_at", @now) AS age_micros
+
+-- Whether a DEAD row comes before another. It may have lost its own delay, and then counts from its creation.
+
+-- @define is_dead_before(dead, row)
+(@precedes({dead}, {row}) OR @is_created_before_due({dead}, {row}))
 
 -- Whether a NEW row waits for a time that its producer has chosen, so that chains leave it out. A relay that moves a due time
 -- always sets `last_outcome` or `consign_delay`. Up to ten seconds (SCHEDULE_MIN in claim.rs) may be a clock that is ahead.
@@ -26,12 +60,13 @@
 -- ? delay:     AND @micros_between({row}."created_at", {row}."available_at") > 10000000, FALSE)
 
 -- A DEAD row with this lease token blocks nothing. It is older than its outbox's ordered mode (first_start.rs), or its handler
--- has recorded the failure.
+-- has recorded the failure. Nor does a dead call to a third party, whose receiver is negative.
 
 -- @define unordered_token
 '00000000000000000000000000000001'
 -- @define is_in_order(row)
 ({row}."lease_token" IS NULL OR {row}."lease_token" <> @unordered_token)
+-- ? receiver: AND @receiver({row}) >= 0
 
 -- Lookups in `idx_aggregate`, where the first entry of a status is the earliest. The redundant sort by aggregate_id makes both
 -- MySQL and MariaDB read that index in order. The hints prevent a scan of all SENDING or DEAD rows per row.
@@ -50,7 +85,15 @@ EXISTS (SELECT 1 FROM "outbox_event" AS sending @force_index("idx_aggregate")
     WHERE @same_aggregate(sending, {of}) AND sending."status" = 'SENDING')
 -- @define follows_dead(of, row)
 EXISTS (SELECT 1 FROM "outbox_event" AS dead @force_index("idx_aggregate")
-    WHERE @same_aggregate(dead, {of}) AND dead."status" = 'DEAD' AND @precedes(dead, {row}) AND @is_in_order(dead))
+    WHERE @same_aggregate(dead, {of}) AND dead."status" = 'DEAD' AND @is_dead_before(dead, {row}) AND @is_in_order(dead))
+
+-- The aggregate type of the first row with this status among the pushes of the same consumer and aggregate id.
+
+-- @define first_push_type(of, status)
+(SELECT @text(entry."aggregate_type") FROM "outbox_event" AS entry @force_index("idx_aggregate")
+    WHERE entry."aggregate_id" = {of}."aggregate_id" AND entry."status" = {status} AND entry."route_key" = {of}."route_key"
+    ORDER BY entry."aggregate_id", @aggregate_order(entry)
+    LIMIT 1)
 
 -- Whether an earlier DEAD event blocks the row. The aggregate is searched only if any row is DEAD.
 
@@ -82,7 +125,8 @@ EXISTS (SELECT 1 FROM "outbox_event" AS any_dead WHERE any_dead."status" = 'DEAD
     @attempt_history({row}),
     @last_error_of({row}) AS last_error,
     @lane_of({row}) AS lane,
-    @is_wakeable({row}) AS marked
+    @is_wakeable({row}) AS marked,
+    @schedule_columns({row})
 -- @define last_error_of(row)
 -- ? last_error: @left(@text({row}."last_error"), 1024)
 -- ? !last_error: NULL
@@ -114,6 +158,9 @@ SELECT @index_hint(waiting, "idx_pending")
     @lane_of(waiting) AS lane, @is_wakeable(waiting) AS marked
 -- ? aggregate_type: , "aggregate_type"
 -- ? sequence: , "sequence"
+-- ? delay: , consign_delay
+-- ? receiver: , "event_type"
+-- ? receiver destination: , "destination"
 -- ? last_outcome: , "last_outcome"
 -- ? !last_outcome: , "locked_until"
 FROM "outbox_event" AS waiting
@@ -132,11 +179,14 @@ LIMIT :limit
 -- For tables without `idx_aggregate`: all NEW rows, each with its aggregate's first event, its place in the chain, and any
 -- blocker. Payloads stay out of the sorts. An event without an aggregate is its own first event.
 
--- @define by_aggregate
+-- @define by_aggregate(row)
 PARTITION BY "aggregate_id"
 -- ? aggregate_type: , "aggregate_type"
+-- ? receiver: , @receiver({row})
 -- @define and_has_id
 AND "event_id" IS NOT NULL
+-- @define first_dead_created_at
+MIN(CASE WHEN "status" = 'DEAD' AND @is_in_order(unfinished) THEN "created_at" END) OVER (@by_aggregate(unfinished))
 -- @define scanned_rows
 SELECT waiting."event_id" AS event_id,
     waiting.head AS head,
@@ -147,24 +197,27 @@ SELECT waiting."event_id" AS event_id,
     @attempt_history(waiting),
     NULL AS last_error,
     waiting.lane AS lane,
-    FALSE AS marked
+    FALSE AS marked,
+    @schedule_columns(waiting)
 FROM (
-    SELECT "event_id", "status", "attempts", "available_at", "aggregate_id", @lane_of(unfinished) AS lane
+    SELECT "event_id", "status", "attempts", "available_at", "created_at", "aggregate_id", @lane_of(unfinished) AS lane
+-- ? delay: , consign_delay
 -- ? aggregate_type: , "aggregate_type"
 -- ? last_outcome: , "last_outcome"
 -- ? !last_outcome: , "locked_until"
         , CASE WHEN "aggregate_id" IS NULL THEN "event_id"
-            ELSE FIRST_VALUE("event_id") OVER (@by_aggregate ORDER BY "status" <> 'NEW', @aggregate_order(unfinished))
+            ELSE FIRST_VALUE("event_id") OVER (@by_aggregate(unfinished) ORDER BY "status" <> 'NEW', @aggregate_order(unfinished))
             END AS head
         , CASE WHEN NOT @is_scheduled(unfinished) THEN ROW_NUMBER()
-            OVER (@by_aggregate ORDER BY "status" <> 'NEW' OR @is_scheduled(unfinished), @aggregate_order(unfinished))
+            OVER (@by_aggregate(unfinished) ORDER BY "status" <> 'NEW' OR @is_scheduled(unfinished), @aggregate_order(unfinished))
             END AS place
         , CASE WHEN "aggregate_id" IS NULL THEN 0
-            ELSE MAX(CASE WHEN "status" = 'SENDING' THEN 1 ELSE 0 END) OVER (@by_aggregate)
+            ELSE MAX(CASE WHEN "status" = 'SENDING' THEN 1 ELSE 0 END) OVER (@by_aggregate(unfinished))
             END AS held
         , CASE WHEN "aggregate_id" IS NULL THEN 0
+-- ? delay: WHEN @delay > 10000000 AND @micros_between("created_at", @first_dead_created_at) < @delay THEN 1
             ELSE MAX(CASE WHEN "status" = 'DEAD' AND @is_in_order(unfinished) THEN 1 ELSE 0 END)
-                OVER (@by_aggregate ORDER BY @aggregate_order(unfinished) ROWS UNBOUNDED PRECEDING)
+                OVER (@by_aggregate(unfinished) ORDER BY @aggregate_order(unfinished) ROWS UNBOUNDED PRECEDING)
             END AS dead
     FROM "outbox_event" AS unfinished
 -- ? block: WHERE "status" IN ('NEW', 'SENDING', 'DEAD')

@@ -11,6 +11,7 @@ SELECT due."event_id" AS event_id,
     @attempt_history(due),
     NULL AS last_error,
     due.lane AS lane,
-    due.marked AS marked
+    due.marked AS marked,
+    @schedule_columns(due)
 FROM (@due_page) AS due
 ORDER BY @by_due_time(due);

@@ -10,15 +10,14 @@
 -- @define next_attempt
 (@least(@integer(COALESCE("attempts", 0)), 2147483646) + 1)
 
--- Whether the lease of a NEW row's last claim has expired, and whether that of the claim before it has too, which makes the row a
--- suspected poison message. A table without `last_outcome` shows only the first, so any earlier attempt stands for the second.
+-- Whether the lease of a NEW row's last claim has expired. If that was a retry, the row is a suspected poison message: the tasks
+-- that crash together may have few attempts left, so they must not run together again.
 
 -- @define was_swept(row)
 -- ? last_outcome: COALESCE({row}"last_outcome" IN ('swept', 'suspect'), FALSE)
 -- ? !last_outcome: ({row}"locked_until" IS NOT NULL)
 -- @define is_suspect(row)
--- ? last_outcome: COALESCE({row}"last_outcome" = 'suspect', FALSE)
--- ? !last_outcome: COALESCE({row}"locked_until" IS NOT NULL AND {row}"attempts" >= 2, FALSE)
+COALESCE(@was_swept({row}) AND {row}"attempts" >= 2, FALSE)
 
 -- The delay that the producer requested, in microseconds, for tables with the flag `delay`. The retry policy excludes it from
 -- an event's age, so an UPDATE saves it before a relay first overwrites `available_at`. @save_delay must precede the

@@ -65,8 +65,13 @@ async fn an_oversized_message_cannot_be_parked_and_is_dead_lettered_in_parts(ser
     assert_eq!(due.message.body, large.body);
 
     let larger = Message { body: vec![b'x'; limit].into(), ..message("larger") };
-    let dead =
-        DeadDelivery { consumer: "points-award", business_key: None, message: &larger, reason: "refused" };
+    let dead = DeadDelivery {
+        consumer: "points-award",
+        business_key: None,
+        message: &larger,
+        reason: "refused",
+        aggregate: None,
+    };
 
     let refused = inbox.park(&parked(&larger)).await.unwrap_err();
     inbox.record_dead(&dead).await.unwrap();

@@ -69,7 +69,13 @@ async fn the_callers_own_loop_rejects_an_old_message_until_it_is_requeued(place:
         result
     };
     assert_eq!(apply(&old).await, Err(ProcessError::Handler(REASON.into())));
-    let dead = DeadDelivery { consumer: "points", business_key: Some("k"), message: &old, reason: REASON };
+    let dead = DeadDelivery {
+        consumer: "points",
+        business_key: Some("k"),
+        message: &old,
+        reason: REASON,
+        aggregate: None,
+    };
     inbox.record_dead(&dead).await.unwrap();
     let id = site.number("SELECT id FROM consign_dead_delivery").await;
 

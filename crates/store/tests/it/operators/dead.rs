@@ -22,6 +22,7 @@ const SECOND: &str = "'2026-01-02 00:00:00.000000'";
 on_every_database!(
     a_dead_delivery_is_kept_whole_and_requeued_once,
     a_batch_is_requeued_whole_and_in_its_order,
+    a_requeue_or_a_discard_finds_the_place_of_its_own_message,
     dead_deliveries_are_filtered,
     dead_events_are_listed_requeued_and_discarded,
     only_a_valid_lease_keeps_an_event_from_being_skipped,
@@ -29,8 +30,44 @@ on_every_database!(
 
 async fn dead(inbox: &Inbox, consumer: &str, id: &str, reason: &str) {
     let message = message(id, vec![9; 100_000]);
-    let dead = DeadDelivery { consumer, business_key: Some("order:1"), message: &message, reason };
+    let dead =
+        DeadDelivery { consumer, business_key: Some("order:1"), message: &message, reason, aggregate: None };
     inbox.record_dead(&dead).await.unwrap();
+}
+
+/// The messages differ only in a header, and the order of their digests differs between the two tables.
+async fn a_requeue_or_a_discard_finds_the_place_of_its_own_message(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    let consumers = ["points-award".to_owned()];
+    for size in [2, 100_000] {
+        for (name, aggregate) in [("free", None), ("a", Some("a")), ("b", Some("b"))] {
+            let message =
+                Message { headers: vec![("name".into(), name.into())], ..message("e", vec![9; size]) };
+            let dead = DeadDelivery {
+                consumer: &consumers[0],
+                business_key: Some(name),
+                message: &message,
+                reason: "no",
+                aggregate,
+            };
+            inbox.record_dead(&dead).await.unwrap();
+        }
+        let open = DeadFilter { unresolved_only: true, ..DeadFilter::default() };
+        let [free, a, b] = &inbox.dead_deliveries(&open).await.unwrap()[..] else { panic!("three") };
+        let held = async || inbox.held_aggregates(&consumers, &["a", "b"]).await.unwrap();
+
+        inbox.discard_dead_deliveries(&[free.id], &ada()).await.unwrap();
+        assert_eq!(held().await, ["a", "b"]);
+        inbox.discard_dead_deliveries(&[a.id], &ada()).await.unwrap();
+        inbox.requeue_dead_deliveries(&[b.id], &ada()).await.unwrap();
+        assert_eq!(held().await, ["b"]);
+
+        let requeued = only_due(&inbox).await;
+        assert_eq!((requeued.reason, &*requeued.message.headers[0].1), (ParkReason::Requeued, "b"));
+        assert_eq!(inbox.unpark(&[requeued.id], &requeued.lease_token).await, Ok(1));
+        assert_eq!(held().await, [""; 0]);
+    }
 }
 
 async fn a_dead_delivery_is_kept_whole_and_requeued_once(place: Place) {
@@ -64,7 +101,13 @@ async fn a_batch_is_requeued_whole_and_in_its_order(place: Place) {
     let letters = [("a", 10), ("b", 10), ("a", 100_000), ("a", 0), ("a", 20), ("a", 30)];
     for (number, (consumer, bytes)) in letters.into_iter().enumerate() {
         let message = message(&format!("e{number}"), vec![9; bytes]);
-        let dead = DeadDelivery { consumer, business_key: None, message: &message, reason: "failed" };
+        let dead = DeadDelivery {
+            consumer,
+            business_key: None,
+            message: &message,
+            reason: "failed",
+            aggregate: None,
+        };
         inbox.record_dead(&dead).await.unwrap();
     }
     inbox.discard_dead_deliveries(&[6], &ada()).await.unwrap();

@@ -6,7 +6,8 @@ use consign_conformance::waiting::eventually;
 use consign_core::delivery::Message;
 use consign_core::guard::Progress;
 use consign_core::ports::{
-    Advance, InboxStore, InboxTransaction, ParkDelivery, ParkReason, ParkedDelivery, Parking, StoreError,
+    Advance, FollowerSearch, InboxStore, InboxTransaction, NEVER_DUE, ParkDelivery, ParkReason,
+    ParkedDelivery, Parking, StoreError,
 };
 use consign_store::{Backend, Inbox};
 
@@ -23,7 +24,7 @@ on_every_database!(
     an_early_version_is_due_when_its_predecessor_was_applied,
     a_backlog_of_due_messages_leaves_room_for_the_next_version,
     one_consumers_messages_are_counted_up_to_the_limit,
-    a_failed_message_holds_the_order_for_a_limited_time_and_while_it_is_due,
+    the_consumers_of_a_queue_take_their_turns_in_one_order,
     messages_that_became_due_during_a_stop_keep_their_order,
     missing_tables_name_the_fix,
     invalid_headers_make_the_message_undecodable,
@@ -248,22 +249,34 @@ async fn one_consumers_messages_are_counted_up_to_the_limit(place: Place) {
     }
 }
 
-async fn a_failed_message_holds_the_order_for_a_limited_time_and_while_it_is_due(place: Place) {
+async fn the_consumers_of_a_queue_take_their_turns_in_one_order(place: Place) {
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
-    let [failed, behind] = ["failed", "behind"].map(message);
-    let waiting = |message| ParkDelivery { aggregate: Some("order:1"), delay: LEASE * 10, ..parked(message) };
-    inbox.park(&ParkDelivery { delay: Duration::ZERO, ..waiting(&failed) }).await.unwrap();
-    inbox.park(&ParkDelivery { reason: ParkReason::Behind, ..waiting(&behind) }).await.unwrap();
-    site.run("UPDATE consign_parked_delivery SET parked_at = '2020-01-01 00:00:00.000000'").await;
+    let consumers = ["points-award".to_owned(), "sms".to_owned()];
+    let messages = ["first", "second", "third"].map(message);
+    for (message, consumer) in messages.iter().zip(consumers.iter().cycle()) {
+        let reason = ParkReason::Behind;
+        let row = ParkDelivery {
+            consumer,
+            reason,
+            aggregate: Some("order:1"),
+            delay: NEVER_DUE,
+            ..parked(message)
+        };
+        inbox.park(&row).await.unwrap();
+    }
+    let in_turn = async |consumer| {
+        let search = FollowerSearch { consumer, consumers: &consumers, aggregates: None };
+        inbox.followers_in_turn(search, 9, LEASE).await.unwrap()
+    };
 
-    assert_eq!(only_due(&inbox).await.message.id, failed.id, "the failed message gets one more attempt");
-    inbox.park(&waiting(&failed)).await.unwrap();
-
-    let released = only_due(&inbox).await;
-    assert_eq!(released.message.id, behind.id);
-    assert_eq!(inbox.unpark(&[released.id], &released.lease_token).await, Ok(1));
-    assert_eq!(inbox.holders("points-award", &["order:1"]).await, Ok(Vec::new()));
+    let turns = [("points-award", "sms"), ("sms", "points-award"), ("points-award", "sms")];
+    for (message, (own, other)) in messages.iter().zip(turns) {
+        assert_eq!(in_turn(other).await.len(), 0);
+        let [next] = in_turn(own).await.try_into().unwrap();
+        assert_eq!(next.message.id, message.id);
+        assert_eq!(inbox.unpark(&[next.id], &next.lease_token).await, Ok(1));
+    }
 }
 
 async fn messages_that_became_due_during_a_stop_keep_their_order(place: Place) {
@@ -283,7 +296,7 @@ async fn messages_that_became_due_during_a_stop_keep_their_order(place: Place) {
         let [due] = inbox.due("points-award", 1, LEASE).await.unwrap().try_into().unwrap();
         assert_eq!(due.message.id, message.id);
         // Another process that leases a later message learns from this that it must wait.
-        let holders = inbox.holders("points-award", &["order:1"]).await.unwrap();
+        let holders = inbox.holders(&["points-award".into()], &["order:1"]).await.unwrap();
         assert_eq!(holders.iter().map(|holder| holder.id).min(), Some(due.id));
         assert_eq!(inbox.unpark(&[due.id], &due.lease_token).await, Ok(1));
     }

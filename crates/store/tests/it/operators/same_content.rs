@@ -55,7 +55,13 @@ fn different_messages() -> Vec<(Message, Option<&'static str>)> {
 }
 
 async fn record_dead(inbox: &Inbox, message: &Message, business_key: Option<&str>) {
-    let dead = DeadDelivery { consumer: CONSUMER, business_key, message, reason: "no such account" };
+    let dead = DeadDelivery {
+        consumer: CONSUMER,
+        business_key,
+        message,
+        reason: "no such account",
+        aggregate: None,
+    };
     inbox.record_dead(&dead).await.unwrap();
 }
 

@@ -69,7 +69,13 @@ async fn deliveries_are_counted_by_consumer_until_they_are_resolved(place: Place
     let first = message("event-1");
     let second = message("event-2");
     for (consumer, message) in [("sms", &first), ("sms", &second), ("points-award", &first)] {
-        let dead = DeadDelivery { consumer, business_key: None, message, reason: "no such account" };
+        let dead = DeadDelivery {
+            consumer,
+            business_key: None,
+            message,
+            reason: "no such account",
+            aggregate: None,
+        };
         inbox.record_dead(&dead).await.unwrap();
     }
     inbox.park(&parked(&first)).await.unwrap();

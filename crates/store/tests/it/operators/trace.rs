@@ -125,8 +125,13 @@ async fn a_message_is_found_by_its_key_and_its_content(place: Place) {
     let waiting =
         ParkDelivery { business_key: None, delay: Duration::from_mins(1), ..parked::parked(&parked) };
     inbox.park(&waiting).await.unwrap();
-    let given_up =
-        DeadDelivery { consumer: CONSUMER, business_key: None, message: &dead, reason: "too late" };
+    let given_up = DeadDelivery {
+        consumer: CONSUMER,
+        business_key: None,
+        message: &dead,
+        reason: "too late",
+        aggregate: None,
+    };
     inbox.record_dead(&given_up).await.unwrap();
 
     let found = inbox.trace(CONSUMER, &applied, Some(&first)).await.unwrap();

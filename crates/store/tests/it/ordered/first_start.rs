@@ -14,7 +14,8 @@ use crate::statements::complete;
 
 on_every_database!(
     an_older_dead_letter_blocks_only_after_it_is_requeued_and_dies_again,
-    a_dead_letter_keeps_blocking_if_ordered_mode_was_ever_chosen,
+    a_dead_letter_keeps_blocking_if_the_outbox_has_run_in_ordered_mode,
+    a_stated_mode_makes_no_older_dead_letter_block_on_a_server,
 );
 on_every_server!(the_partitions_of_an_earlier_version_show_that_it_ran_in_ordered_mode,);
 
@@ -28,7 +29,7 @@ async fn site_with_dead_letter(place: Place) -> Site {
 async fn start(site: &Site, partitions: u16, is_default: bool) -> (OrderedOutbox, Claimed) {
     site.update("available_at = '2020-01-01'").await;
     let outbox = site.outbox().await.ordered(OrderSettings { partitions, ..BLOCK });
-    outbox.record_start(is_default);
+    outbox.record_start(is_default, false);
     outbox.hold_partitions("relay", Duration::from_hours(1)).await.unwrap();
     let claimed = claim(&outbox, 1).await;
     outbox.release_partitions().await.unwrap();
@@ -52,9 +53,20 @@ async fn an_older_dead_letter_blocks_only_after_it_is_requeued_and_dies_again(pl
     }
 }
 
-async fn a_dead_letter_keeps_blocking_if_ordered_mode_was_ever_chosen(place: Place) {
+async fn a_stated_mode_makes_no_older_dead_letter_block_on_a_server(place: Place) {
     for partitions in [0, 4] {
         let site = site_with_dead_letter(place).await;
+
+        assert_eq!(start(&site, partitions, false).await.1.claims.is_empty(), place == Place::File);
+    }
+}
+
+async fn a_dead_letter_keeps_blocking_if_the_outbox_has_run_in_ordered_mode(place: Place) {
+    for partitions in [0, 4] {
+        let site = complete(place).await;
+        start(&site, partitions, false).await;
+        site.append(&[OrderedRow::new("dead", "1").status("DEAD"), OrderedRow::new("next", "1")], 0, true)
+            .await;
 
         for is_default in [false, true] {
             assert!(

@@ -78,7 +78,13 @@ async fn a_message_with_nul_is_kept_as_a_dead_letter_and_others_flow(place: Plac
     let inside =
         Message { headers: vec![("\0".into(), "\0".into())], body: r#""\u0000""#.into(), ..message("id") };
     let named = Message { id: Some("\0".into()), message_type: Some("\0".into()), ..inside.clone() };
-    let dead = DeadDelivery { consumer: "c", business_key: Some("\0"), message: &named, reason: "\0" };
+    let dead = DeadDelivery {
+        consumer: "c",
+        business_key: Some("\0"),
+        message: &named,
+        reason: "\0",
+        aggregate: None,
+    };
 
     let results = process(inbox.clone(), operations.into()).await;
     inbox.park(&parked(&inside)).await.unwrap();

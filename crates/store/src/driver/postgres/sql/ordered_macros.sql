@@ -5,6 +5,9 @@
 -- @define undated
 'infinity'
 
+-- @define bytes_of(hex)
+decode('{hex}', 'hex')
+
 -- Hash-partitioned tables use the same function and survive pg_upgrade, so its values do not change between versions.
 
 -- @define in_partitions(row)
@@ -24,7 +27,7 @@
     SELECT entry."event_id", entry."status", entry."aggregate_id", entry."available_at", entry."attempts", entry."payload"
 -- ? aggregate_type: , entry."aggregate_type"
 -- ? sequence: , entry."sequence"
--- ? !sequence: , entry."created_at"
+        , entry."created_at"
 -- ? last_outcome: , entry."last_outcome"
         , entry."locked_until", entry."event_type"
 -- ? destination: , entry."destination"
@@ -34,7 +37,7 @@
     WHERE (entry."aggregate_id", entry."status") >= ({of}."aggregate_id", {status})
         AND entry."aggregate_id" <= {of}."aggregate_id"
         AND COALESCE(entry."status" <> {status} OR {condition}
--- ? aggregate_type: AND @same(entry."aggregate_type", {of}."aggregate_type")
+            @and_same_order(entry, {of})
             , FALSE)
     ORDER BY entry."aggregate_id", entry."status", @aggregate_order(entry)
     LIMIT {limit}
@@ -45,7 +48,15 @@ SELECT earliest."event_id" FROM @earliest({of}, 'NEW', {limit}, {condition}) AS 
 -- @define has_sending_row(of)
 EXISTS @earliest({of}, 'SENDING', 1, TRUE)
 -- @define follows_dead(of, row)
-EXISTS (SELECT 1 FROM @earliest({of}, 'DEAD', 1, @is_in_order(entry)) AS dead WHERE @precedes(dead, {row}))
+EXISTS (SELECT 1 FROM @earliest({of}, 'DEAD', 1, @is_in_order(entry)) AS dead WHERE @is_dead_before(dead, {row}))
+
+-- @define first_push_type(of, status)
+(SELECT CASE WHEN entry."status" = {status} THEN @text(entry."aggregate_type") END FROM "outbox_event" AS entry
+    WHERE (entry."aggregate_id", entry."status") >= ({of}."aggregate_id", {status})
+        AND entry."aggregate_id" <= {of}."aggregate_id"
+        AND COALESCE(entry."status" <> {status} OR entry."route_key" = {of}."route_key", FALSE)
+    ORDER BY entry."aggregate_id", entry."status", @aggregate_order(entry)
+    LIMIT 1)
 
 -- Without the ORDER BY, a plan made for an empty table may search all of `idx_aggregate`.
 
@@ -60,7 +71,7 @@ SELECT follower."event_id" AS event_id,
     head."event_id" AS head,
     head.consign_held AS held,
     FALSE AS dead, -- ? !block
--- ? block: @precedes(dead, follower) AND dead."status" IS NOT NULL AS dead,
+-- ? block: @is_dead_before(dead, follower) AND dead."status" IS NOT NULL AS dead,
     @link_columns(follower)
 FROM (SELECT *, @has_sending_row(head) AS consign_held FROM head OFFSET 0) AS head
 -- ? block: LEFT JOIN LATERAL (SELECT * FROM @earliest(head, 'DEAD', 1, @is_in_order(entry)) AS dead WHERE @is_any_dead) AS dead ON TRUE

@@ -1,16 +1,13 @@
--- Purpose: polls for parked messages that are due, and for out-of-order (GAP) messages whose version is now next. Also
---   shows whether any message waits BEHIND another one.
+-- Purpose: polls for parked messages that are due, and for out-of-order (GAP) messages whose version is now next.
 -- Locks: none, so that idle consumers block nothing.
 -- Index: "consign_parked_due", in order; "consign_parked_step", then the primary key of "consign_progress".
 -- Guards: rows with a live lease are skipped. A GAP message whose own version was applied in the meantime is returned too; its
 --   transaction then finds it stale. The unary plus makes SQLite use the more selective index on versions.
 SELECT "id" AS id,
-    next AS next,
-    behind AS behind
+    next AS next
 FROM (
     SELECT "id",
-        0 AS next,
-        0 AS behind
+        0 AS next
     FROM "consign_parked_delivery"
     WHERE "consumer_name" = :consumer
         AND "due_at" <= @now
@@ -20,12 +17,10 @@ FROM (
 )
 UNION ALL
 SELECT "id",
-    next,
-    behind
+    next
 FROM (
     SELECT parked."id",
-        1 AS next,
-        0 AS behind
+        1 AS next
     FROM "consign_parked_delivery" AS parked
     JOIN "consign_progress" AS progress
         ON progress."consumer_name" = parked."consumer_name"
@@ -36,16 +31,4 @@ FROM (
         AND +parked."due_at" > @now
         AND (parked."locked_until" IS NULL OR parked."locked_until" <= @now)
     LIMIT :limit
-)
-UNION ALL
-SELECT "id",
-    0,
-    1
-FROM (
-    SELECT "id"
-    FROM "consign_parked_delivery"
-    WHERE "consumer_name" = :consumer
-        AND "reason" = 'BEHIND'
-        AND +"due_at" > @now
-    LIMIT 1
 );
