@@ -344,6 +344,28 @@ tests:
               runbook: docs/operations/runbooks.md#operatoractionneeded
       - { alertname: OperatorActionNeeded, eval_time: 25m, exp_alerts: [] }
 
+  - name: aggregates that a dead letter blocks alert, in an outbox and at a consumer
+    interval: 1m
+    input_series:
+      - { series: 'consign_order_blocked_aggregates{job="shop",instance="a",outbox="outbox"}', values: "0 2x20 0x10" }
+      - { series: 'consign_order_blocked_aggregates{job="shop",instance="a",consumer="points"}', values: "0 3x20 0x10" }
+      - { series: 'consign_order_blocked_aggregates{job="shop",instance="b",consumer="points"}', values: "0 3x20 0x10" }
+      - { series: 'consign_order_blocked_aggregates{job="shop",instance="a",consumer="sms"}', values: "0x31" }
+    alert_rule_test:
+      - { alertname: AggregatesBlocked, eval_time: 5m, exp_alerts: [] }
+      - alertname: AggregatesBlocked
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, outbox: outbox }
+            exp_annotations:
+              summary: "shop: dead letters of outbox outbox block aggregates (2)"
+              runbook: docs/operations/runbooks.md#aggregatesblocked
+          - exp_labels: { severity: ticket, job: shop, consumer: points }
+            exp_annotations:
+              summary: "shop: dead letters of consumer points block aggregates (3)"
+              runbook: docs/operations/runbooks.md#aggregatesblocked
+      - { alertname: AggregatesBlocked, eval_time: 25m, exp_alerts: [] }
+
   - name: failing messages alert while no other message succeeds
     interval: 1m
     input_series:

@@ -200,6 +200,16 @@ groups:
           summary: "{{ $labels.job }}: failed messages of consumer {{ $labels.consumer }} are waiting for a retry, and no message succeeds ({{ $value }})"
           runbook: docs/operations/runbooks.md#messagesparked
 
+      - alert: AggregatesBlocked
+        expr: max by (job, outbox, consumer) (consign_order_blocked_aggregates) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: >-
+            {{ $labels.job }}: dead letters of {{ if $labels.outbox }}outbox {{ $labels.outbox }}
+            {{- else }}consumer {{ $labels.consumer }}{{ end }} block aggregates ({{ $value }})
+          runbook: docs/operations/runbooks.md#aggregatesblocked
+
       - alert: OperatorActionNeeded
         expr: |
           max by (job, outbox) (consign_outbox_events{status="dead"}) > 0

@@ -28,9 +28,9 @@ use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 use consign_operations::dead::dead_letter_queues;
 use consign_operations::external::{DeadQueue, dead_queues};
-use consign_operations::push;
 use consign_operations::readiness::{broker_part, queue_part};
 use consign_operations::stuck::{self, Cause};
+use consign_operations::{blockers, push};
 use consign_store::operators::clock::database_time;
 use consign_store::outbox::relay::idle::quiet_since;
 use consign_store::status::{OpenDeliveries, UnsentRows};
@@ -108,7 +108,8 @@ enum GaugeQuery {
     Effects(Outbox, String, Arc<Config>),
     /// Counts the partitions without a relay, and the aggregates that a DEAD event blocks.
     Order(OrderedOutbox),
-    /// Counts the dead letters, conflicts and parked messages of the named consumers.
+    /// Counts the dead letters, conflicts and parked messages of the named consumers, and then the blocked aggregates of
+    /// those in the config.
     Open(Inbox, Vec<String>, Arc<Config>),
     /// Asks a broker about the queues of these consumers. The set has the queues that it last refused to count.
     Queues(Box<dyn DepthCounter>, Vec<ConsumerConfig>, BTreeSet<String>),
@@ -154,7 +155,12 @@ pub fn poll_stores(
             INBOX_KINDS
                 .map(|kind| dashboard.registry.gauge(INBOX_OPEN, &[("consumer", consumer), ("kind", kind)]))
         });
-        let open = open.collect();
+        let blocked = dashboard
+            .config
+            .consumers
+            .iter()
+            .map(|it| dashboard.registry.gauge(BLOCKED_AGGREGATES, &[("consumer", it.consumer.name())]));
+        let open = open.chain(blocked).collect();
         let query = GaugeQuery::Open(inbox.clone(), consumers, Arc::clone(&dashboard.config));
         start(HOME.into(), INBOX, vec![Poll::new(query, open)], dashboard, tasks);
     }
@@ -541,7 +547,7 @@ impl GaugeQuery {
     }
 }
 
-/// Counts the [`INBOX_KINDS`] of each consumer.
+/// Counts the [`INBOX_KINDS`] of each of `consumers`, and then the aggregates that each consumer's dead letters block.
 async fn count_open(
     config: &Config,
     inbox: &Inbox,
@@ -562,7 +568,19 @@ async fn count_open(
         let pushes = dead_pushes.get(consumer).filter(|_| kind == "dead");
         open.iter().find(is_it).map_or(0, |open| open.deliveries) + pushes.unwrap_or(&0)
     };
-    Ok(consumers.iter().flat_map(|consumer| INBOX_KINDS.map(|kind| number(of(consumer, kind)))).collect())
+    let mut numbers: Vec<Option<f64>> =
+        consumers.iter().flat_map(|consumer| INBOX_KINDS.map(|kind| number(of(consumer, kind)))).collect();
+
+    // If this slower query fails, only its own gauges become unknown.
+    let has_parked = open.iter().any(|it| it.kind == "parked");
+    let found = if has_parked { blockers::read(config, inbox).await } else { Ok(Vec::new()) };
+    if let Ok(found) = found {
+        for consumer in &config.consumers {
+            let own = found.iter().filter(|it| it.is_dead && it.consumer == consumer.consumer.name());
+            numbers.push(number(own.count() as u64));
+        }
+    }
+    Ok(numbers)
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "gauges take numbers that may be unknown")]

@@ -2,7 +2,8 @@
 //!
 //! - Inspect: [`trace`] follows one event, [`reconcile`] compares all events, [`doctor`] checks the setup,
 //!   [`dry_run`] tries one message, `status` counts rows and messages, `idle` finds unfinished work, and [`stuck`]
-//!   groups waiting events by error. `problems` lists what is wrong, for every view.
+//!   groups waiting events by error. `blockers` finds the messages that hold back others, and `problems` lists what is
+//!   wrong, for every view.
 //! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
 //!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff. `push_replay` lets
 //!   a replay reach push handlers, and `waiting_pushes` selects and skips the pushes of a consumer.
@@ -17,6 +18,7 @@
 //!   [`output`] prints. `lookup_errors` classifies the errors of queries.
 
 pub mod age;
+pub mod blockers;
 pub mod changes;
 pub mod conflicts;
 pub mod dead;

@@ -1,7 +1,7 @@
 //! The one list of what is wrong with a running system. `status`, `doctor` and the dashboard all show it.
 //!
-//! [`Status`] reads the facts. `outboxes`, `consumers` and `processes` judge them, and `waiting` describes stuck events
-//! and messages. A problem that `doctor` also finds with a check of its own has the code of that finding.
+//! [`Status`] reads the facts. `outboxes`, `consumers`, `order` and `processes` judge them, and `waiting` describes stuck
+//! events and messages. A problem that `doctor` also finds with a check of its own has the code of that finding.
 //! `causes` groups the problems that follow from one failure.
 
 use std::cmp::Reverse;
@@ -19,6 +19,7 @@ use crate::status::{OutboxesStatus, ServiceStatus, Status};
 
 pub mod causes;
 pub mod consumers;
+mod order;
 mod outboxes;
 pub(crate) mod processes;
 pub(crate) mod waiting;
@@ -119,6 +120,7 @@ impl Assessment {
         }
         if let Some(service) = service {
             found.retain(|problem| !consumers::follows_from_missing_queue(service, problem));
+            found.extend(order::list(service));
             found.extend(consumers::list(config, service));
             found.extend(processes::list(config, service));
             has_unattended_work |= consumers::has_unattended_work(service);

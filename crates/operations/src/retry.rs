@@ -1,12 +1,13 @@
 //! Ends the backoff of events that wait for their next attempt.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use anyhow::{Context, bail};
-use consign_config::Config;
+use consign_config::{Config, OutboxConfig};
 use consign_core::event::EventId;
 use consign_core::failure::FailureReason;
 use consign_store::criteria::Criteria;
+use consign_store::outbox::ordered::blockers::{Turn, find_turns};
 use consign_store::record::Audit;
 use consign_store::{Outbox, Scan};
 
@@ -88,4 +89,20 @@ pub async fn now(
         outbox.wake(&[], config.relay.settings.order).await?;
     }
     Ok(retried)
+}
+
+/// Returns, for each of `ids` that waits behind another event of its aggregate, the id of that event. A retry does not end
+/// such a wait.
+pub async fn find_predecessors(
+    config: &Config,
+    (declared, outbox): (&OutboxConfig, &Outbox),
+    ids: &[EventId],
+) -> anyhow::Result<HashMap<String, String>> {
+    let ids: Vec<&str> = ids.iter().map(EventId::as_str).collect();
+    let turns = find_turns(outbox, declared.append_only.as_ref(), config.relay.settings.order, &ids).await?;
+    let predecessors = turns.into_iter().filter_map(|(id, turn)| match turn {
+        Turn::Behind { event_id, .. } => Some((id, event_id)),
+        Turn::Next => None,
+    });
+    Ok(predecessors.collect())
 }

@@ -2,8 +2,8 @@
 //!
 //! [`Status`] serializes to the document of `consign status --json`, so its field names are API.
 //!
-//! - `outboxes`, `consumers`, `groups`, `checks` and `read_only` read their parts, and `waiting` groups stuck events
-//!   and messages.
+//! - `outboxes`, `consumers`, `order`, `groups`, `checks` and `read_only` read their parts. `waiting` groups stuck events
+//!   and messages, and `dead_causes` compares the errors of dead letters.
 //! - `workloads` joins the counts of each consumer, and `processes` reads the reports of running processes.
 //! - `notes` collects what fits no table, and `summary` selects the worst of many outboxes.
 
@@ -39,8 +39,10 @@ use crate::schema_layout::unread_outbox_findings;
 
 pub(crate) mod checks;
 mod consumers;
+mod dead_causes;
 mod groups;
 mod notes;
+pub(crate) mod order;
 pub(crate) mod outboxes;
 pub(crate) mod processes;
 mod read_only;
@@ -51,6 +53,7 @@ pub(crate) mod workloads;
 use checks::CheckRow;
 use consumers::{BacklogRow, ConsumerRow, PushRow};
 use notes::Notes;
+use order::{BlockingMessage, SpreadQueue};
 pub use outboxes::OutboxesStatus;
 use processes::ProcessReport;
 use waiting::WaitingMessages;
@@ -84,6 +87,7 @@ pub struct ServiceStatus {
     pub pauses: Vec<PauseRow>,
     pub inbox: InboxRow,
     pub waiting_messages: Vec<WaitingMessages>,
+    pub blocking_messages: Vec<BlockingMessage>,
     pub transactions: Vec<TransactionRow>,
     /// Each broker adapter defines the keys of its entries in `queues` and `groups`.
     pub queues: Vec<Value>,
@@ -102,6 +106,8 @@ pub struct ServiceStatus {
     pub(crate) built_in_checks: Vec<CheckRow>,
     #[serde(skip)]
     pub(crate) processes: Vec<ProcessReport>,
+    #[serde(skip)]
+    pub(crate) spread_queues: Vec<SpreadQueue>,
 }
 
 /// A problem that a running process reports, a purge cut-off in the future, or a dangerous change.
@@ -178,9 +184,11 @@ impl Status {
     }
 
     pub fn exit(&self) -> Exit {
+        let has_doubled_calls = self.outboxes.effects.iter().any(|calls| calls.doubled > 0);
+        let mut workloads = self.service.iter().flat_map(|service| &service.workloads);
         if !self.complete {
             Exit::Failed
-        } else if self.outboxes.effects.iter().any(|calls| calls.doubled > 0) {
+        } else if has_doubled_calls || workloads.any(|it| it.exceeded_parked_max().is_some()) {
             Exit::Findings
         } else {
             Exit::Fine
@@ -204,6 +212,12 @@ async fn read_service(
     let may_wait = inbox.parked.is_some_and(|parked| parked > 0 || inbox.dead_deliveries != Some(0))
         || inbox.gave_up.contains(&"parked_deliveries");
     let waiting_messages = if may_wait { waiting::messages(config, store, notes).await? } else { Vec::new() };
+    let blocking_messages = if inbox.parked > Some(0) {
+        let found = Box::pin(order::read_blocking_messages(config, store)).await;
+        notes.unless_failed("the messages that hold back others", found)
+    } else {
+        Vec::new()
+    };
     let transactions = read_transactions(config, store, notes).await?;
     let queues = read_queues(config, notes).await?;
     let pauses = notes.unless_failed("the pauses", pause::list(config, store).await).unwrap_or_default();
@@ -250,6 +264,8 @@ async fn read_service(
         pauses,
         inbox: inbox_row(inbox, &pushes),
         waiting_messages,
+        blocking_messages,
+        spread_queues: order::find_spread_queues(config, &backlogs).await?,
         transactions,
         queues,
         groups,

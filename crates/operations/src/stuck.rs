@@ -20,7 +20,7 @@ use crate::taken_types::TakenTypes;
 use crate::{push, reach};
 
 pub(crate) mod next_attempt;
-mod pattern;
+pub(crate) mod pattern;
 
 use next_attempt::NextAttempt;
 
@@ -256,8 +256,10 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
     };
 
     let mut age = event.age;
-    // A push that has only just timed out has not failed yet. If its row is due again, the handler has run on.
     let last_error = match (event.last_error, event.due) {
+        // A follower has the error of a claim that it shared with the event before it, for example in a crash.
+        (Some(error), _) if event.is_follower && !FailureReason::parse(&error).is_postponement() => None,
+        // A push that has only just timed out has not failed yet. If its row is due again, the handler has run on.
         (Some(error), due) if FailureReason::parse(&error).is_slow_handler() => {
             (matches!(due, Due::Since(_)) && !event.claimed)
                 .then(|| FailureReason::OVERDUE_HANDLER.to_string())

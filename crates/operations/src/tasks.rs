@@ -20,6 +20,9 @@ use consign_store::record::Audit;
 
 use crate::push;
 
+/// A client package's answer has this text if a task's last run may have reached its provider.
+pub const UNKNOWN_OUTCOME: &str = "the outcome is unknown, so ask the provider";
+
 /// An unfinished task whose marker consign can write.
 #[derive(Clone, Debug)]
 pub struct Task {

@@ -7,7 +7,7 @@
 //! - Messages that are not applied: `parking` stores retries, and `record` conflicts and dead letters.
 //!   `message_row` finds a message's row, and `reprocessing` lets a conflicting message replace a marker.
 //! - Retention: `purge` deletes markers, and `cutoff` stops the messages that are older than a purge.
-//! - Operators: `conflict`, `dead`, `failed_push`, `held`, `names`, `skip` and `trace`.
+//! - Operators: `blockers`, `conflict`, `dead`, `failed_push`, `held`, `names`, `skip` and `trace`.
 //! - Checks of a config against the tables: `check`, `content`, `demand`, `findings` and `unfilled`.
 
 use std::collections::BTreeSet;
@@ -33,6 +33,7 @@ use crate::table::cache::Cached;
 use crate::table::mapping::{MarkerMapping, OutboxMapping};
 
 mod apply;
+pub mod blockers;
 pub(crate) mod check;
 mod conflict;
 pub mod content;

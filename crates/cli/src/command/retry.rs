@@ -1,16 +1,19 @@
 //! `consign retry`: ends the backoff of events that wait for their next attempt.
 
 use anyhow::ensure;
-use consign_config::ConfigArguments;
+use consign_config::parts::Store;
 use consign_config::parts::store::connect::open_store_for_outboxes;
+use consign_config::{Config, ConfigArguments, OutboxConfig};
+use consign_core::event::EventId;
 use consign_core::finding::counted;
 use consign_core::route::DestinationName;
 use consign_operations::dead::{LetterId, letter};
-use consign_operations::output::{Decisions, Exit, Form};
+use consign_operations::output::{self, Decisions, Exit, Form};
 use consign_operations::retry;
 use consign_operations::waiting_pushes::{push_outboxes, select_pushes};
 use consign_store::criteria::Criteria;
 use consign_store::destination::DestinationFilter;
+use consign_store::record::Audit;
 use serde_json::Map;
 
 use crate::actor::ActorArguments;
@@ -20,7 +23,7 @@ use crate::actor::ActorArguments;
     group = clap::ArgGroup::new("selection").required(true).multiple(true),
     after_help = "Examples:\n  consign retry e-17\n  consign retry --destination points --error unroutable\n  consign \
          retry --consumer app --type MailRequested\n  consign retry --all --dry-run\n\nThe attempt counts as usual, \
-         and the open circuit breaker of a broker still applies. Events \
+         and the open circuit breaker of a broker still applies. A filter also ends the delays that handlers have requested. Events \
          that their producer has scheduled are never sent early. For DEAD events, use `consign dead requeue`."
 )]
 pub struct Arguments {
@@ -131,20 +134,47 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
 
     // Make the selected events due now.
-    let (word, text) =
-        if dry_run { ("planned", "nothing was changed") } else { ("retried", "it is due now") };
+    let word = if dry_run { "planned" } else { "retried" };
     for (outbox, ids) in chosen {
-        let ids = if dry_run {
-            ids
+        let results: Vec<(EventId, String)> = if dry_run {
+            ids.into_iter().map(|id| (id, "nothing was changed".to_owned())).collect()
         } else {
-            retry::now(&config, &store.outbox(outbox)?, &ids, &actor.audit()).await?
+            Box::pin(make_due(&config, &store, outbox, &ids, &actor.audit())).await?
         };
-        for id in ids {
-            decisions.done(LetterId::of_event(&config, outbox, id.as_str()).to_string(), word, text)?;
+        for (id, text) in results {
+            decisions.done(LetterId::of_event(&config, outbox, id.as_str()).to_string(), word, &text)?;
         }
     }
 
     let rest = if more { "; more match, so raise --limit" } else { "" };
     eprintln!("{word} {}{rest}", counted(decisions.count(), "event"));
     Ok(decisions.end(word, Map::from_iter([("more".to_owned(), more.into())]))?)
+}
+
+/// Makes the events due, and says for each when it is sent.
+async fn make_due(
+    config: &Config,
+    store: &Store,
+    outbox: &OutboxConfig,
+    ids: &[EventId],
+    audit: &Audit,
+) -> anyhow::Result<Vec<(EventId, String)>> {
+    let table = store.outbox(outbox)?;
+    let retried = retry::now(config, &table, ids, audit).await?;
+    let found = retry::find_predecessors(config, (outbox, &table), &retried).await;
+    if let Err(error) = &found {
+        output::print_note(format_args!(
+            "some events may still wait behind earlier ones; that lookup failed: {error:#}"
+        ));
+    }
+
+    let predecessors = found.unwrap_or_default();
+    let results = retried.into_iter().map(|id| {
+        let text = predecessors.get(id.as_str()).map_or_else(
+            || "it is due now".to_owned(),
+            |earlier| format!("it still waits behind the earlier event {earlier:?} of its aggregate"),
+        );
+        (id, text)
+    });
+    Ok(results.collect())
 }

@@ -15,7 +15,7 @@ mod tables;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign status --config consign.toml\n  consign status --json\n  consign status \
-         --watch\n  consign status --outbox tenant-7\n\nExits with 1 if a lookup failed, and otherwise with 3 if a provider executed an HTTP call twice."
+         --watch\n  consign status --outbox tenant-7\n\nExits with 1 if a lookup failed, and otherwise with 3 if a provider executed an HTTP call twice, or if more than parked_max messages of a consumer are parked."
 )]
 pub struct Arguments {
     #[command(flatten)]

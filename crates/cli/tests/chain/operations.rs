@@ -1,6 +1,7 @@
 //! Operator commands, run next to a live relay and consumers.
 
 mod bad_data;
+mod blockers;
 mod changes;
 mod conflicts;
 mod cutoffs;

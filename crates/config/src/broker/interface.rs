@@ -100,6 +100,11 @@ pub trait BrokerConfig: Send + Sync + 'static {
         false
     }
 
+    /// Returns whether the broker is known to divide an aggregate's messages among the readers of `queue`. It may connect.
+    fn spreads_over_readers<'a>(&'a self, _queue: &'a str) -> Work<'a, bool> {
+        Box::pin(async { Ok(false) })
+    }
+
     /// Returns whether the config shows that `queue` keeps a message however often it is read and returned.
     fn keeps_returned_messages(&self, _queue: &str) -> bool {
         false

@@ -22,7 +22,7 @@ catalog! {
     FAILING_EVENTS = "consign_outbox_failing_events" "Pending events whose last publish attempt failed.";
     UNROUTED_EVENTS = "consign_outbox_unrouted_events" "Pending events that match no route.";
     FREE_PARTITIONS = "consign_order_free_partitions" "Partitions that no relay holds; their events are not being published.";
-    BLOCKED_AGGREGATES = "consign_order_blocked_aggregates" "Aggregates that are blocked by a DEAD event, counted up to 100.";
+    BLOCKED_AGGREGATES = "consign_order_blocked_aggregates" "Aggregates of an outbox or a consumer that are blocked by a dead letter, counted up to 100.";
     DESTINATION_PAUSED = "consign_destination_paused_seconds" "Time since an operator paused the destination; 0 if it is not paused.";
     CONSUMER_PAUSED = "consign_consumer_paused_seconds" "Time since an operator paused the consumer or one that shares its queue; 0 if it is not paused.";
     INBOX_OPEN = "consign_inbox_open" "Dead letters, conflicts and messages parked for retry in the consumer's database. Dead letters include pushes.";

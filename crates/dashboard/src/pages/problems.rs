@@ -146,6 +146,9 @@ pub fn render(visit: &Visit<'_>, group: &ProblemGroup<'_>, place: Option<usize>)
     };
     let (page, english, chinese) =
         summary_of(problem.code).unwrap_or((HelpPage::Doctor, &problem.text, &problem.text));
+    // The page of events has no parked messages.
+    let is_of_consumer = matches!(problem.subject, Subject::Consumer(_));
+    let page = if page == HelpPage::Events && is_of_consumer { HelpPage::Doctor } else { page };
     let level = if group.severity() == Severity::Error { Level::Bad } else { Level::Warning };
     let is_repaired =
         counted_check(problem).is_some_and(|check| lock(&visit.site.problems).repaired.contains(check));

@@ -17,7 +17,7 @@ use consign_core::finding::{Finding, Severity, counted};
 use super::{config_findings, consumer_findings, event_findings, growth};
 use crate::lookup_errors::is_unavailable;
 use crate::pause::places::StoredPauses;
-use crate::problems::{Assessment, RuntimeProblem};
+use crate::problems::{Assessment, RuntimeProblem, Subject};
 
 /// Like [`findings`](super::findings), and says which outbox each finding is about. It uses the connections of `store`
 /// if there is one.
@@ -87,6 +87,10 @@ pub async fn findings_by_outbox(
 /// Adds the problems that no check has reported. They are warnings, so they never stop a deployment that runs `doctor`.
 fn add_runtime_problems(findings: &mut Vec<OutboxFinding>, mut problems: Vec<RuntimeProblem>) {
     problems.retain(|problem| {
+        // The checks use these codes only for outboxes and destinations.
+        if matches!(problem.subject, Subject::Consumer(_)) && problem.code.starts_with("order-") {
+            return true;
+        }
         !findings.iter().any(|(outbox, finding)| {
             let is_same = if problem.is_failed_lookup() {
                 // The checks give a better account of a server that is down, or of a table that is missing.

@@ -45,6 +45,7 @@ pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProbl
             requeue_before_repair(&mut problems, &workload.consumer, &requeue);
         }
         problems.extend(unread_queue(config, service, workload));
+        problems.extend(too_many_parked(workload));
         problems.extend(dead_letters_and_conflicts(workload));
         problems.extend(dead_at_broker(config, workload));
     }
@@ -193,13 +194,29 @@ fn unread_queue(config: &Config, service: &ServiceStatus, workload: &Workload) -
     })
 }
 
+/// Waiting followers do not slow a consumer down, so nothing else limits their number.
+fn too_many_parked(workload: &Workload) -> Option<RuntimeProblem> {
+    let limit = workload.exceeded_parked_max()?;
+    let text = format!("{} are parked, and parked_max is {limit}", counted(workload.parked, "message"));
+    let problem = RuntimeProblem::error("messages-parked", Subject::Consumer(workload.consumer.clone()), text)
+        .with_count(workload.parked)
+        .with_fix("fix the failed messages and the dead letters for which they wait, or raise the consumer's parked_max")
+        .with_command("consign status --details");
+    Some(problem)
+}
+
 fn dead_letters_and_conflicts(workload: &Workload) -> Vec<RuntimeProblem> {
     let warning = |code: &'static str, count: u64, text: String| {
         RuntimeProblem::warning(code, Subject::Consumer(workload.consumer.clone()), text).with_count(count)
     };
     let dead = (workload.dead > 0).then(|| {
-        warning("messages-dead", workload.dead, counted(workload.dead, "dead letter"))
-            .with_cause(workload.dead_cause.clone())
+        let text = format!(
+            "{}{}",
+            counted(workload.dead, "dead letter"),
+            workload.dead_causes.remark(workload.dead)
+        );
+        warning("messages-dead", workload.dead, text)
+            .with_cause(workload.dead_causes.shared.clone())
             .with_fix("requeue each with `consign dead requeue ID` once its cause is fixed, or discard it")
             .with_command(format!("consign dead list {}", shell_option("--consumer", &workload.consumer)))
     });

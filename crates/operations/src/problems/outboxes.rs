@@ -17,6 +17,10 @@ use super::{LATE, RuntimeProblem, Subject};
 use crate::status::outboxes::{FailingRoute, OpenCalls, OrderRow, OutboxCounts};
 use crate::status::{OutboxesStatus, ServiceStatus};
 
+/// The remedy for a dead task whose outcome is unknown.
+const ASK_PROVIDER: &str = "ask the provider first: if the call has succeeded, run `consign dead resolve ID --done REFERENCE`, \
+     and otherwise requeue or discard the event";
+
 pub(super) fn list(
     config: &Config,
     status: &OutboxesStatus,
@@ -153,17 +157,19 @@ fn late_events(status: &OutboxesStatus, outbox: &str, counts: &OutboxCounts) -> 
 /// `has_doubts` says whether the outbox has HTTP calls in doubt, whose plain requeue may be refused.
 fn dead_events(outbox: &str, counts: &OutboxCounts, has_doubts: bool) -> Option<RuntimeProblem> {
     let dead = counts.dead.filter(|dead| *dead > 0)?;
-    let first = if has_doubts {
-        "decide the HTTP calls in doubt as `consign calls list` says; of the others, "
-    } else {
-        ""
-    };
+    let calls = if has_doubts { "decide the HTTP calls in doubt as `consign calls list` says; " } else { "" };
+    let tasks = counts.unknown_outcomes.first().map_or_else(String::new, |id| {
+        format!("for each task whose outcome is unknown, such as {id:?}, {ASK_PROVIDER}; ")
+    });
+    let others = if has_doubts || !tasks.is_empty() { "of the others, " } else { "" };
+
+    let text = format!("{}{}", counted(dead, "dead event"), counts.dead_causes.remark(dead));
     let problem =
-        RuntimeProblem::warning("events-dead", Subject::Outbox(outbox.into()), counted(dead, "dead event"))
+        RuntimeProblem::warning("events-dead", Subject::Outbox(outbox.into()), text)
             .with_count(dead)
-            .with_cause(counts.dead_cause.clone())
+            .with_cause(counts.dead_causes.shared.clone())
             .with_fix(format!(
-                "{first}requeue each with `consign dead requeue ID` once its cause is fixed, or discard it"
+                "{calls}{tasks}{others}requeue each with `consign dead requeue ID` once its cause is fixed, or discard it"
             ))
             .with_command(format!("consign dead list {}", shell_option("--outbox", outbox)));
     Some(problem)
@@ -191,9 +197,14 @@ fn blocked_aggregates(order: &OrderRow) -> Option<RuntimeProblem> {
         first.aggregate_id,
     );
     let list = || format!("consign dead list {}", shell_option("--outbox", &order.name));
+    let fix = if first.has_unknown_outcome {
+        format!("the task's outcome is unknown, so {ASK_PROVIDER}")
+    } else {
+        "fix the cause and requeue the dead event, or discard it".to_owned()
+    };
     let problem = RuntimeProblem::error("order-blocked", Subject::Outbox(order.name.clone()), text)
         .with_count(order.blocked.len() as u64)
-        .with_fix("fix the cause and requeue the dead event, or discard it; `consign status --details` lists each aggregate")
+        .with_fix(format!("{fix}; `consign status --details` lists each aggregate"))
         .with_command(first.command.clone().unwrap_or_else(list));
     Some(problem)
 }

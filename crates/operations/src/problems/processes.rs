@@ -5,14 +5,16 @@
 
 use std::collections::BTreeSet;
 
-use consign_config::Config;
+use consign_config::{Config, Reads};
 use consign_core::printed::{printed_utc, shell_option};
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::route::DestinationName;
+use consign_store::outbox::source::first_waiting_row;
 
 use super::causes::Symptom;
 use super::consumers::{lacks_queue, source_of};
 use super::outboxes::{is_subject_of, routed_destinations};
+use super::waiting::{cause_fix, trace_command};
 use super::{RuntimeProblem, Subject};
 use crate::pause::{self, Pausable};
 use crate::push;
@@ -71,6 +73,16 @@ pub(crate) fn reported(config: &Config, stored: &Problem) -> RuntimeProblem {
         if let Some(source) = outbox.append_only.as_ref().filter(|_| is_about_source) {
             problem.subject = Subject::Other(source.table.as_str().into());
         }
+    }
+
+    if let Some((event_id, error)) = first_waiting_row(stored) {
+        // The report does not name the destination, so the advice is for the first broker.
+        let routed = config.destinations.iter().filter(|(name, _)| config.routes.leads_to(name));
+        let reads = routed.map(|(_, it)| it.reads()).find(|reads| *reads != Reads::Nothing);
+        let fix = cause_fix(error, Some(reads.unwrap_or(Reads::Nothing)));
+        problem = problem
+            .with_fix(format!("{fix}; the relay tries again by itself, and keeps the rows' order"))
+            .with_command(trace_command(event_id));
     }
 
     match stored.kind {

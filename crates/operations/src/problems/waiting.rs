@@ -10,6 +10,7 @@ use consign_core::printed::{shell_operand, shell_option};
 
 use super::causes::Symptom;
 use super::{RuntimeProblem, Subject};
+use crate::dead::LetterId;
 use crate::push;
 use crate::stuck::{Cause, GRACE, Group};
 
@@ -37,7 +38,7 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
         }
         Cause::Failed | Cause::Held | Cause::OlderThanPurge => {
             let severity = if group.age >= GRACE { Severity::Error } else { Severity::Warning };
-            ("events-failing", severity, failure_fix(config, group))
+            ("events-failing", severity, failure_fix(config, outbox, group))
         }
         Cause::Queued if FailureReason::parse(&group.error).is_requested_wait() => waiting(&format!(
             "none is needed: the handler of {} has asked to wait, and the relay retries by itself",
@@ -89,7 +90,7 @@ fn slow_handler_fix(group: &Group) -> String {
 }
 
 /// Returns the remedy for failing events. It is specific for pushes, and for events that reach no topic or queue.
-fn failure_fix(config: &Config, group: &Group) -> String {
+fn failure_fix(config: &Config, outbox: &str, group: &Group) -> String {
     let target = group.target.as_deref().unwrap_or_default();
     if let [consumer] = push::consumers_at(config, target).as_slice() {
         if FailureReason::parse(&group.error).is_call_timeout() {
@@ -103,37 +104,55 @@ fn failure_fix(config: &Config, group: &Group) -> String {
             );
         }
         return format!(
-            "fix the handler of {}, and the relay retries by itself, or at once after `consign retry {}`; {}",
+            "fix the handler of {}, and the relay retries by itself, or at once after {}; {}",
             event_types(group),
-            shell_option("--consumer", consumer),
+            retry_advice(config, outbox, group, &shell_option("--consumer", consumer)),
             skip_advice(consumer, group.count)
         );
     }
-    let is_unroutable =
-        matches!(FailureReason::parse(&group.error).root_cause(), FailureReason::Unroutable(_))
-            && !FailureReason::parse(&group.error).is_denial();
     let reads =
         config.destinations.iter().find(|(name, _)| name.as_str() == target).map(|(_, it)| it.reads());
-    // `reads` says what the destination's consumers read: nothing (HTTP), a topic as a group (Kafka), or a queue.
-    let fix = if !is_unroutable || reads == Some(Reads::Nothing) {
+    let fix = cause_fix(&group.error, reads);
+    if group.next_attempt.is_some() {
+        let retry = retry_advice(config, outbox, group, &shell_option("--destination", target));
+        return format!("{fix}; the relay retries by itself, or at once after {retry}");
+    }
+    format!("{fix}; the relay retries by itself")
+}
+
+/// Names the command that retries a group's events now. For several events it has `filter`, which also selects others.
+pub(crate) fn retry_advice(config: &Config, outbox: &str, group: &Group, filter: &str) -> String {
+    let Some(id) = group.example.as_ref().filter(|_| group.count == 1) else {
+        return format!(
+            "`consign retry {filter}`, which also ends the other waits there, such as a requested delay"
+        );
+    };
+    let name = (config.outboxes.len() > 1).then(|| outbox.to_owned());
+    let event = LetterId::Event { outbox: name, event_id: id.clone() };
+    format!("`consign retry {}`", shell_operand(&event.to_string()))
+}
+
+/// Says how to remove the cause of a publish's `error`. `reads` says what the destination's consumers read: nothing (HTTP), a
+/// topic as a group (Kafka), or a queue.
+pub(super) fn cause_fix(error: &str, reads: Option<Reads>) -> &'static str {
+    let reason = FailureReason::parse(error);
+    let is_unroutable = matches!(reason.root_cause(), FailureReason::Unroutable(_)) && !reason.is_denial();
+    if !is_unroutable || reads == Some(Reads::Nothing) {
         "fix the cause that the error names"
     } else if reads == Some(Reads::Groups) {
         "add the topic to `topic` of the destination and run `consign topology apply`, or correct the `key` of the route"
     } else {
         "add the route key to the `bindings` of a queue in the config and run `consign topology apply`, or correct \
          the `key` of the route; if no queue needs these events, give their route `subscribers = \"optional\"`"
-    };
-    if group.next_attempt.is_some() {
-        return format!(
-            "{fix}; the relay retries by itself, or at once after `consign retry {}`",
-            shell_option("--destination", target)
-        );
     }
-    format!("{fix}; the relay retries by itself")
 }
 
-/// Returns `None` for messages that were parked only recently, while other messages succeed.
+/// Returns `None` for messages that were parked only recently, while other messages succeed, and for those that wait
+/// behind another one, which `order` reports with that message.
 pub(crate) fn stuck_messages(group: &Group, truncated: bool) -> Option<RuntimeProblem> {
+    if group.cause == Cause::Behind {
+        return None;
+    }
     let consumer = group.target.as_deref().unwrap_or_default();
     let problem =
         describe("messages-parked", Subject::Consumer(consumer.into()), group, "message", truncated);
@@ -152,17 +171,10 @@ pub(crate) fn stuck_messages(group: &Group, truncated: bool) -> Option<RuntimePr
         );
         return Some(RuntimeProblem { code, severity, ..problem }.with_fix(fix));
     }
-    let retry = "fix the cause that the error names, and make sure that the consumer is running; it retries by itself";
     let fix = if group.cause == Cause::OlderThanPurge {
-        "list them with `consign dead list --reason \"marker purge\"`, and discard or requeue each".to_owned()
-    } else if group.cause == Cause::Behind {
-        format!(
-            "fix the cause of the failed message that `consign status` lists, and the consumer applies the others in \
-             order; {}",
-            skip_advice(consumer, 1)
-        )
+        "list them with `consign dead list --reason \"marker purge\"`, and discard or requeue each"
     } else {
-        retry.to_owned()
+        "fix the cause that the error names, and make sure that the consumer is running; it retries by itself"
     };
     (group.age >= GRACE).then(|| problem.with_fix(fix))
 }

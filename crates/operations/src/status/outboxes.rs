@@ -15,24 +15,26 @@ use consign_core::outcome::without_body;
 use consign_core::ports::StoreError;
 use consign_core::printed::shell_operand;
 use consign_core::systemic::SPACE_IN_ROUTE_KEY;
-use consign_store::SourceTable;
 use consign_store::order::{BLOCKED_MAX, OrderStatus};
 use consign_store::outbox::ordered::blockers::{Blocker, BlockerCause, find_blockers};
 use consign_store::outbox::queries::status::{Totals, needs_correction, unsent_status};
 use consign_store::outbox::source::checks::recurring_source_findings;
 use consign_store::outbox::source::state::count_due_rows;
+use consign_store::record::DeadFilter;
 use consign_store::status::{Stuck, UntakenRows};
+use consign_store::{Outbox, SourceTable};
 use serde::Serialize;
 
+use super::dead_causes::DeadCauses;
 use super::notes::Notes;
 use super::waiting::{self, WaitingEventsRow};
-use super::workloads::oldest_dead;
 use crate::dead::LetterId;
 use crate::effects::Open;
 use crate::lookup_errors::is_unavailable;
 use crate::problems::RuntimeProblem;
-use crate::push;
+use crate::problems::waiting::trace_command;
 use crate::relay_mode::mode_problem;
+use crate::{push, tasks};
 
 #[derive(Debug, Default, Serialize)]
 pub struct OutboxesStatus {
@@ -78,9 +80,11 @@ pub struct OutboxCounts {
     /// Whether the outbox's database rejects all writes.
     #[serde(skip)]
     pub(crate) is_read_only: bool,
-    /// The error of the oldest dead event.
     #[serde(skip)]
-    pub(crate) dead_cause: Option<String>,
+    pub(crate) dead_causes: DeadCauses,
+    /// The ids of the oldest dead tasks whose calls may have succeeded.
+    #[serde(skip)]
+    pub(crate) unknown_outcomes: Vec<String>,
 }
 
 impl OutboxCounts {
@@ -149,8 +153,10 @@ pub struct BlockedRow {
     pub event_id: Option<String>,
     pub dead: u64,
     pub waiting: u64,
-    /// The command that ends the wait by requeueing that dead letter.
+    /// The command that ends the wait by requeueing that dead letter. If a task's outcome is unknown, it is a trace instead.
     pub command: Option<String>,
+    #[serde(skip)]
+    pub(crate) has_unknown_outcome: bool,
 }
 
 /// A route on which events keep failing.
@@ -245,11 +251,11 @@ async fn read_one(
 
     let faulty = status.untaken.iter().filter(|rows| needs_correction(rows));
     notes.problems.extend(faulty.map(|rows| RuntimeProblem::from(rows.finding.clone())));
-    // The error is only a detail of the problem, and `dead list` reports why it cannot be read.
-    let oldest = if status.dead > Some(0) {
-        table.dead(&oldest_dead(None)).await.unwrap_or_default().pop()
+    // The errors are only details of the problem, and `dead list` reports why they cannot be read.
+    let (dead_causes, unknown_outcomes) = if status.dead > Some(0) {
+        Box::pin(read_dead_events(config, &table)).await.unwrap_or_default()
     } else {
-        None
+        (DeadCauses::default(), Vec::new())
     };
 
     let owner = table.owner().await?;
@@ -280,7 +286,8 @@ async fn read_one(
         has_due_events,
         is_read_only: false,
         only_in_source: source.as_ref().filter(|_| !keeps_rows).map_or(0, |source| source.waiting),
-        dead_cause: oldest.and_then(|event| event.last_error),
+        dead_causes,
+        unknown_outcomes: unknown_outcomes.clone(),
         new: status.new,
         sending: status.sending,
         sent: status.sent,
@@ -316,12 +323,30 @@ async fn read_one(
             let blockers = find_blockers(&table, outbox.append_only.as_ref()).await;
             let blockers =
                 notes.unless_failed(&format!("{subject}: the events that hold back others"), blockers);
-            found.order.push(order_row(config, outbox, order, blockers));
+            found.order.push(order_row(config, outbox, order, blockers, &unknown_outcomes));
         }
         Err(error) if is_contended(&error) => notes.timed_out(&subject, &["order"]),
         Err(error) => return Err(error),
     }
     Ok((found, notes))
+}
+
+/// Returns the causes of the dead events, and the ids of the tasks among them whose outcome is unknown.
+async fn read_dead_events(config: &Config, table: &Outbox) -> Result<(DeadCauses, Vec<String>), StoreError> {
+    let mut events = table.dead(&DeadCauses::filter(None)).await?;
+    // The pushes from a queue are counted under their consumer.
+    events.retain(|event| {
+        push::consumer_of(config, event).is_none_or(|name| config.direct_destination(name).is_some())
+    });
+    let causes = DeadCauses::of(events.into_iter().filter_map(|event| event.last_error).collect());
+    if config.direct_consumers().next().is_none() {
+        return Ok((causes, Vec::new()));
+    }
+
+    let filter =
+        DeadFilter { reason_contains: Some(tasks::UNKNOWN_OUTCOME.into()), ..DeadCauses::filter(None) };
+    let unknown = table.dead(&filter).await?;
+    Ok((causes, unknown.into_iter().map(|event| event.event_id).collect()))
 }
 
 fn is_contended(error: &anyhow::Error) -> bool {
@@ -428,6 +453,7 @@ fn order_row(
     outbox: &OutboxConfig,
     mut order: OrderStatus,
     mut blockers: Vec<Blocker>,
+    unknown_outcomes: &[String],
 ) -> OrderRow {
     let command = |action: &str, event_id: &str| {
         let name = (config.outboxes.len() > 1).then(|| outbox.name.clone());
@@ -438,13 +464,18 @@ fn order_row(
     blockers.sort_by_key(|it| Reverse(it.followers.len()));
 
     let relays = order.relays.into_iter().map(|it| RelayRow { relay: it.relay, partitions: it.partitions });
-    let blocked = order.blocked.into_iter().map(|it| BlockedRow {
-        command: it.event_id.as_deref().map(|id| command("requeue", id)),
-        aggregate_type: it.aggregate_type,
-        aggregate_id: it.aggregate_id,
-        event_id: it.event_id,
-        dead: it.dead,
-        waiting: it.waiting,
+    let blocked = order.blocked.into_iter().map(|it| {
+        let has_unknown_outcome = it.event_id.as_ref().is_some_and(|id| unknown_outcomes.contains(id));
+        let next = |id: &str| if has_unknown_outcome { trace_command(id) } else { command("requeue", id) };
+        BlockedRow {
+            command: it.event_id.as_deref().map(next),
+            has_unknown_outcome,
+            aggregate_type: it.aggregate_type,
+            aggregate_id: it.aggregate_id,
+            event_id: it.event_id,
+            dead: it.dead,
+            waiting: it.waiting,
+        }
     });
     let delayed = blockers.into_iter().take(BLOCKED_MAX as usize).map(|it| {
         let cause = match it.cause {

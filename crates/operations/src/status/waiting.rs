@@ -20,7 +20,7 @@ use tokio::sync::{Mutex, OnceCell};
 
 use super::notes::Notes;
 use super::outboxes;
-use crate::problems::waiting::{event_types, skip_advice, stuck_events, stuck_messages};
+use crate::problems::waiting::{event_types, retry_advice, skip_advice, stuck_events, stuck_messages};
 use crate::push;
 use crate::stuck::{self, Cause, Group, Groups, SAMPLED_MAX};
 
@@ -95,7 +95,7 @@ pub(super) async fn events(
         group.error = format!("{}; {explanation}", group.error);
     }
 
-    for note in sample.shown().iter().filter_map(|group| failing_pushes_note(config, group)) {
+    for note in sample.shown().iter().filter_map(|group| failing_pushes_note(config, &outbox.name, group)) {
         notes.warn(note);
     }
     // A pause is a problem of its own. If this service only consumes, the outbox belongs to another service's relay.
@@ -114,7 +114,7 @@ pub(super) async fn events(
 }
 
 /// Names the event types of a group of failing pushes, since each type can have its own handler, and says what to do.
-fn failing_pushes_note(config: &Config, group: &Group) -> Option<String> {
+fn failing_pushes_note(config: &Config, outbox: &str, group: &Group) -> Option<String> {
     let is_failing = group.cause == Cause::Failed && !group.has_locked_markers();
     let destination = group.target.as_deref().filter(|_| is_failing)?;
     let (subject, consumer) = match push::consumers_at(config, destination).as_slice() {
@@ -126,11 +126,11 @@ fn failing_pushes_note(config: &Config, group: &Group) -> Option<String> {
     let verb = if group.count == 1 { "waits" } else { "wait" };
     Some(format!(
         "{subject}: {} of type {} {verb} ({}){next}; fix the handler, and the relay retries by itself, or at once after \
-         `consign retry {}`; {}",
+         {}; {}",
         counted(group.count, "push"),
         event_types(group),
         without_body(&group.error),
-        shell_option("--consumer", consumer),
+        retry_advice(config, outbox, group, &shell_option("--consumer", consumer)),
         skip_advice(consumer, group.count),
     ))
 }

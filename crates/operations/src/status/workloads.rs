@@ -10,9 +10,9 @@ use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 use consign_store::Inbox;
 use consign_store::driver::failure::is_missing;
-use consign_store::record::DeadFilter;
 use serde_json::Value;
 
+use super::dead_causes::DeadCauses;
 use super::notes::Notes;
 use super::{ServiceStatus, groups};
 use crate::dead::dead_letter_queues;
@@ -31,12 +31,14 @@ pub struct Workload {
     is_caught_up: bool,
     /// The stored pushes that its handler has not accepted yet.
     pushes: u64,
+    /// The parked messages, including those that only wait behind another one.
     pub parked: u64,
+    /// `None` for a consumer that the config lacks.
+    parked_max: Option<u32>,
     pub(crate) conflicts: u64,
     /// The dead letters in the database.
     pub(crate) dead: u64,
-    /// The error of the oldest of them.
-    pub(crate) dead_cause: Option<String>,
+    pub(crate) dead_causes: DeadCauses,
     /// The depth of the broker's own dead-letter queue or topic.
     pub(crate) in_dead_queue: u64,
     /// The depth of each non-empty queue to which its `dead_letter` route leads.
@@ -46,6 +48,11 @@ pub struct Workload {
 impl Workload {
     pub fn waiting(&self) -> Option<u64> {
         self.queued.map(|queued| queued + self.pushes)
+    }
+
+    /// Returns `parked_max` if more messages than that are parked.
+    pub(crate) fn exceeded_parked_max(&self) -> Option<u32> {
+        self.parked_max.filter(|limit| self.parked > u64::from(*limit))
     }
 
     /// Returns `queued` without transaction markers.
@@ -99,6 +106,7 @@ fn from_counts(config: &Config, service: &ServiceStatus, consumer: &ConsumerConf
             .or(has_leases.then_some(true)),
         is_caught_up: listed.is_some_and(|group| groups::is_caught_up(config, &service.verification, group)),
         pushes: pushes.map_or(0, |row| row.waiting.unwrap_or(0) + row.sending.unwrap_or(0)),
+        parked_max: Some(consumer.parked_max),
         dead: pushes.and_then(|row| row.dead).unwrap_or(0),
         in_dead_queue: backlog.and_then(|row| row.dead).or(listed_dead.and_then(listed_depth)).unwrap_or(0),
         ..Workload::default()
@@ -163,21 +171,19 @@ async fn add_open_records(inbox: &Inbox, all: &mut Vec<Workload>) -> Result<(), 
     }
     for workload in all {
         if workload.dead > 0 {
-            workload.dead_cause = read_dead_cause(inbox, &workload.consumer).await?;
+            workload.dead_causes = read_dead_causes(inbox, &workload.consumer).await?;
         }
     }
     Ok(())
 }
 
-async fn read_dead_cause(inbox: &Inbox, consumer: &str) -> Result<Option<String>, StoreError> {
-    let filter = oldest_dead(Some(consumer.into()));
-    if let Some(letter) = inbox.dead_deliveries(&filter).await?.pop() {
-        return Ok(Some(letter.reason));
+async fn read_dead_causes(inbox: &Inbox, consumer: &str) -> Result<DeadCauses, StoreError> {
+    let filter = DeadCauses::filter(Some(consumer.into()));
+    let letters = inbox.dead_deliveries(&filter).await?;
+    let mut errors: Vec<String> = letters.into_iter().map(|letter| letter.reason).collect();
+    if let Some(outbox) = inbox.pushes() {
+        let pushes = outbox.dead_pushes(consumer, &filter).await?;
+        errors.extend(pushes.into_iter().filter_map(|event| event.last_error));
     }
-    let Some(outbox) = inbox.pushes() else { return Ok(None) };
-    Ok(outbox.dead_pushes(consumer, &filter).await?.pop().and_then(|event| event.last_error))
-}
-
-pub(super) fn oldest_dead(consumer: Option<String>) -> DeadFilter {
-    DeadFilter { consumer, unresolved_only: true, limit: 1, ..DeadFilter::default() }
+    Ok(DeadCauses::of(errors))
 }

@@ -16,16 +16,15 @@ use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
 use crate::operators::record::draft::reason_of;
 use crate::operators::status::{HeldDeliveries, ParkedMessage};
-use crate::sql::{DEAD_DELIVERY_SAMPLE, PARKED_CONSUMERS, PARKED_HELD, PARKED_SAMPLE};
+use crate::sql::{DEAD_DELIVERY_SAMPLE, PARKED_HELD, PARKED_SAMPLE};
 use crate::table::numbers::count;
 
 impl<D: Backend> Inbox<D> {
     /// Returns up to `limit` parked messages per consumer, earliest due first.
     pub async fn parked_messages(&self, limit: u32) -> Result<Vec<ParkedMessage>, StoreError> {
-        let own = |file| Sql::own(self.store().dialect(), file);
-        let name = |row: &Row| row.get::<String>("consumer_name");
+        let sample = Sql::own(self.store().dialect(), PARKED_SAMPLE);
         let mut messages = Vec::new();
-        for consumer in self.store().list(query(&own(PARKED_CONSUMERS)), name).await? {
+        for consumer in self.parked_consumers().await? {
             let message = |row: &Row| {
                 Ok(ParkedMessage {
                     consumer: consumer.clone(),
@@ -35,7 +34,7 @@ impl<D: Backend> Inbox<D> {
                     age: Duration::from_micros(row.get::<Option<i64>>("age_micros")?.map_or(0, count)),
                 })
             };
-            let select = query(&own(PARKED_SAMPLE)).set("consumer", &consumer).set("limit", limit);
+            let select = query(&sample).set("consumer", &consumer).set("limit", limit);
             messages.extend(self.store().list(select, message).await?);
         }
         Ok(messages)

@@ -63,6 +63,7 @@ pub struct WaitingEvents {
 /// An event that is NEW or SENDING.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts of a row")]
 pub struct WaitingEvent {
     /// The event id, as `consign trace` accepts it.
     pub event_id: String,
@@ -78,6 +79,8 @@ pub struct WaitingEvent {
     pub claimed: bool,
     /// Whether the event is claimed and its lease has not expired.
     pub leased: bool,
+    /// Whether a claim has postponed the event behind an earlier one of its aggregate. Its error is then from before that.
+    pub is_follower: bool,
     /// Whether the row shows an earlier claim that was rescheduled.
     pub tried: bool,
     /// Whether a relay has changed the due time, also without an attempt; `None` if the table does not record that.

@@ -333,6 +333,12 @@ pub fn waiting_rows<D: Backend>(source: &SourceOutbox<D>) -> Option<Problem> {
     Some(Problem::new(ProblemKind::WaitingRows, source.outbox().mapping().table().as_str(), detail))
 }
 
+/// Returns the first event's id and its error, if [`waiting_rows`] has written the problem.
+pub fn first_waiting_row(problem: &Problem) -> Option<(&str, &str)> {
+    let detail = (problem.kind == ProblemKind::WaitingRows).then_some(problem.detail.as_str())?;
+    detail.strip_prefix("event ")?.split_once(" and later ones: ")
+}
+
 /// Describes the rows that another program has recently marked while this relay published them.
 pub fn foreign_marks<D: Backend>(source: &SourceOutbox<D>) -> Option<Problem> {
     let rows = source.shared.foreign_marks().recent(source.now())?;

@@ -98,6 +98,10 @@ fn print_consumers(service: &ServiceStatus) -> anyhow::Result<()> {
         &["consumer", "count", "oldest_seconds", "example", "error"],
         &json!(service.waiting_messages),
     )?;
+    print_rows(
+        &["consumer", "aggregate", "message_id", "cause", "waiting", "command"],
+        &json!(service.blocking_messages),
+    )?;
     print_rows(&["store", "unconfirmed", "oldest_unconfirmed_seconds"], &json!(service.transactions))?;
     print_rows(&["consumer", "queue", "handling"], &json!(service.consumers))
 }

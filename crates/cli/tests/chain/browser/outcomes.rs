@@ -13,7 +13,8 @@ async fn a_page_follows_its_action_to_the_outcome() {
     let deployment = Deployment::on_sqlite_and_embedded().await;
     let run = Child::start("run", &deployment.config, &[]);
     deployment.dead_letter_orders(43..=44).await;
-    deployment.insert_payment("other", 43, 7, 5).await;
+    // In the aggregate of the dead letter, this event would wait behind it.
+    deployment.insert_event_of(143, "other", "OrderPaid", r#"{"orderId":43,"userId":7,"amount":5}"#).await;
     deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 5).await;
     drain(run).await;
 

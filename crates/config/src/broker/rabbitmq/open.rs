@@ -101,6 +101,13 @@ impl BrokerConfig for RabbitMqConfig {
         self.competing_queues.iter().any(|name| name == queue)
     }
 
+    fn spreads_over_readers<'a>(&'a self, queue: &'a str) -> Work<'a, bool> {
+        Box::pin(async move {
+            let connect = self.connect()?;
+            Ok(self.topology.find_single_active(queue, &connect).await == Some(false))
+        })
+    }
+
     fn keeps_returned_messages(&self, queue: &str) -> bool {
         let declared = self.topology.queues.iter().find(|declared| declared.name == queue);
         // A quorum queue counts each return towards its delivery limit, and -1 means no limit. The settings of an

@@ -83,6 +83,11 @@ pub fn summary_of(code: &str) -> Option<(HelpPage, &'static str, &'static str)> 
             "Dead letters block the later events of their aggregates.",
             "死信阻塞了同一聚合的后续事件。",
         ),
+        "order-lost" => (
+            Doctor,
+            "Another program reads the queue too, so messages may be applied out of order.",
+            "另一个程序也在读取该队列，消息可能乱序生效。",
+        ),
         "relay-not-running" => {
             (Flow, "Events are waiting, and no relay publishes them.", "有事件在等待，但没有 relay 在发布。")
         }

@@ -163,7 +163,8 @@ LIMIT :limit)
     @integer("attempts") AS attempts,
     @micros_between("created_at", @now) AS age_micros,
     @micros_between("available_at", @now) AS overdue_micros,
-    COALESCE("locked_until" > @now, FALSE) AS leased
+    COALESCE("locked_until" > @now, FALSE) AS leased,
+    @is_wakeable(sampled) AS is_follower
 -- ? delay: , consign_delay IS NOT NULL AS postponed
 -- ? destination: , @text("destination") AS destination
 -- ? last_outcome: , @text("last_outcome") AS last_outcome

@@ -68,7 +68,7 @@ impl Envelope {
         }
     }
 
-    fn is_same_message(&self, other: &Self) -> bool {
+    pub(crate) fn is_same_message(&self, other: &Self) -> bool {
         if self.message_type != other.message_type || self.outbox() != other.outbox() {
             return false;
         }
