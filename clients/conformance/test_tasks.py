@@ -315,7 +315,7 @@ def test_given_up_event_blocks_nothing_and_runs_anew_after_a_requeue_and_a_lost_
     worker.wait()
 
     site.database.execute("ALTER TABLE repaired ADD added INT")
-    site.run("dead", "requeue", job.id)
+    site.run("dead", "requeue", job.id, "--allow", "out-of-order")
     site.database.execute(f"UPDATE {site.prefix}outbox_event SET attempts = 1 WHERE event_id = '{job.id}'")
     site.start(handlers=handlers, timeout_seconds=PATIENT)
 

@@ -82,7 +82,8 @@ impl Task {
     /// Handles the dead letters step by step, and returns why it ended.
     async fn process_batches(&self, dashboard: &Dashboard, audit: Audit) -> anyhow::Result<TaskEnd> {
         let deployment = dashboard.deployment();
-        let decider = Decider { store: deployment.store().await?, config: &deployment.config, audit };
+        let decider =
+            Decider { store: deployment.store().await?, config: &deployment.config, audit, allowed: None };
         let places = Box::pin(Places::open(&deployment.config, lookup::trace_timeout())).await;
 
         let mut unhandled = self.letters.as_slice();

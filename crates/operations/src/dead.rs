@@ -2,7 +2,7 @@
 //! outbox event, or a message that a consumer could not process.
 //!
 //! - `letter` has one type for both kinds, `listing` filters them, and `times` prints their times.
-//! - `decision` requeues and discards them, and `later_events` says whether a requeued message comes too late.
+//! - `decision` requeues and discards them, and `later_events` says whether a requeue would come too late.
 //! - `requeued` says what has become of them after a requeue.
 //! - `elsewhere` describes the dead letters that are at a broker, and so in no list.
 
@@ -21,7 +21,7 @@ pub mod listing;
 pub mod requeued;
 pub mod times;
 
-pub use decision::{Decider, Verb, batches};
+pub use decision::{Decider, RequeueRisk, Verb, batches};
 pub use elsewhere::{dead_letter_queues, notes as notes_on_queues};
 pub use letter::{Letter, LetterId};
 pub use listing::{COUNTED_MAX, Filters, Listing};

@@ -11,9 +11,10 @@ use consign_core::event::EventId;
 use consign_operations::dead::listing::{filtered_consumer, list_letters, named_dead_queue};
 use consign_operations::dead::times::LetterTimes;
 use consign_operations::dead::{
-    Decider, Filters, Letter, LetterId, Listing, Verb, find, letter, missing, too_old,
+    Decider, Filters, Letter, LetterId, Listing, RequeueRisk, Verb, find, letter, missing, too_old,
 };
 use consign_operations::output::{self, Exit, Form, Table};
+use consign_operations::tasks::UNKNOWN_OUTCOME;
 use serde_json::{Map, Value, json};
 
 use crate::actor::ActorArguments;
@@ -75,12 +76,16 @@ enum DeadAction {
         #[command(flatten)]
         selection: LetterSelection,
         /// Send an in-doubt HTTP call again with a new idempotency key, after the provider has confirmed that
-        /// the call had no effect. With filters or --all, selects only such calls, and prints their number.
+        /// the call had no effect. With filters or --all, selects only such calls, and prints their number. A
+        /// worker's task keeps its key.
         #[arg(long)]
         new_effect: bool,
         /// Confirm the number of calls that --new-effect has printed. If it has changed, no call is sent.
         #[arg(long, value_name = "N", requires = "new_effect", conflicts_with_all = ["ids", "dry_run"])]
         count: Option<usize>,
+        /// Also requeue the dead letters that are refused because of this risk.
+        #[arg(long = "allow", value_name = "RISK", conflicts_with = "from_queue")]
+        allowed: Option<RequeueRisk>,
         /// Move only the messages in the dead-letter queue of --consumer, and leave the dead letters in the database.
         #[arg(long, requires = "consumer", conflicts_with_all = ["new_effect", "count", "ids", "side", "destination", "letter_type", "reason", "older_than"])]
         from_queue: bool,
@@ -148,14 +153,16 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
         DeadAction::Requeue { selection, from_queue: true, .. } => {
             queue::requeue_only(&config, &selection).await
         }
-        DeadAction::Requeue { selection, new_effect: true, count, .. } if selection.ids.is_empty() => {
-            Box::pin(in_doubt::renew(&config, selection, count)).await
+        DeadAction::Requeue { selection, new_effect: true, count, allowed, .. }
+            if selection.ids.is_empty() =>
+        {
+            Box::pin(in_doubt::renew(&config, selection, count, allowed)).await
         }
-        DeadAction::Requeue { selection, new_effect, .. } => {
-            decide(&config, if new_effect { Verb::Renew } else { Verb::Requeue }, selection).await
+        DeadAction::Requeue { selection, new_effect, allowed, .. } => {
+            decide(&config, if new_effect { Verb::Renew } else { Verb::Requeue }, selection, allowed).await
         }
         DeadAction::Resolve(arguments) => resolve::run(&config, arguments).await,
-        DeadAction::Discard(selection) => decide(&config, Verb::Discard, selection).await,
+        DeadAction::Discard(selection) => decide(&config, Verb::Discard, selection, None).await,
     }
 }
 
@@ -224,8 +231,9 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
     if let Letter::Event { outbox, event, .. } = &letter {
         let outbox = store.outbox(letter::outbox(config, Some(outbox))?)?;
         let id = EventId::stored(event.event_id.as_str());
-        // Whether the broker may have received the event, although no attempt was confirmed.
-        let maybe_sent = !outbox.maybe_sent(std::slice::from_ref(&id)).await?.is_empty();
+        // Whether the broker, or a task's provider, may have received the event, although no attempt was confirmed.
+        let maybe_sent = letter.reason().is_some_and(|reason| reason.contains(UNKNOWN_OUTCOME))
+            || !outbox.maybe_sent(std::slice::from_ref(&id)).await?.is_empty();
         // The stored reason may only say why a retry is unsafe. The original failure is in the attempt log.
         let mut earlier: Vec<String> = Vec::new();
         for error in
@@ -298,7 +306,12 @@ impl LetterSelection {
 }
 
 /// Requeues or discards the selected dead letters, as `verb` says.
-async fn decide(config: &Config, verb: Verb, selection: LetterSelection) -> anyhow::Result<Exit> {
+async fn decide(
+    config: &Config,
+    verb: Verb,
+    selection: LetterSelection,
+    allowed: Option<RequeueRisk>,
+) -> anyhow::Result<Exit> {
     if let Some(usage_error) = selection.usage_error() {
         output::print_error(usage_error);
         return Ok(Exit::Usage);
@@ -307,7 +320,7 @@ async fn decide(config: &Config, verb: Verb, selection: LetterSelection) -> anyh
     let form = Form::of(selection.json);
     let ids = parse(config, &selection.ids)?;
     let store = open_store_for_outboxes(config).await?;
-    let decider = Decider { store: &store, config, audit: selection.actor.audit() };
+    let decider = Decider { store: &store, config, audit: selection.actor.audit(), allowed };
     let limit = selection.limit.unwrap_or(u64::MAX);
 
     // A consumer's dead letters may be in a queue of the broker instead of a table.

@@ -204,7 +204,8 @@ async fn a_poison_message_blocks_its_fifo_group_until_an_operator_skips_it(queue
     until_no_problem(config).await;
     assert_eq!([deployment.number(DEAD).await, deployment.number(PARKED).await], [1, 0]);
     deployment.run("DROP TRIGGER broken").await;
-    run_command(&["dead", "requeue", "--consumer", "billing"], config).assert_success();
+    run_command(&["dead", "requeue", "--consumer", "billing", "--allow", "out-of-order"], config)
+        .assert_success();
     deployment.until(WAIT_LIMIT, EFFECTS, 2).await;
     assert_eq!(deployment.lines(IN_ORDER).await, ["good", "bad"]);
 }

@@ -7,6 +7,8 @@
 //! - Its marker may have been purged. [`Decider::decide`] does not refuse such an event. Unless the operator gives
 //!   `--force`, the caller first asks [`super::too_old`], and then uses [`decide_unforced`].
 //!
+//! A requeue is also refused if a later event of the aggregate has taken effect, unless the operator accepts that risk.
+//!
 //! A *direct push* goes from the outbox straight to a consumer's HTTP handler. The relay dead-letters such an event
 //! if it is older than the handler's *cut-off*, the time up to which markers were purged. So a requeue also
 //! *releases* the event from that cut-off, or the relay would only dead-letter it again.
@@ -20,11 +22,12 @@ use consign_config::parts::service::push_cutoff;
 use consign_core::event::{Event, EventId};
 use consign_core::inbox::cutoff;
 use consign_core::ports::StoreError;
+use consign_core::printed::shell_operand;
 use consign_store::operators::local_time::LocalTimes;
 use consign_store::outbox::effect::push_cutoff::PushCutoff;
 use consign_store::record::{Audit, DeadEvent};
 
-use super::later_events;
+use super::later_events::{self, Remarks};
 use super::letter::{self, Letter, LetterId};
 use crate::{effects, reach};
 
@@ -33,6 +36,15 @@ pub struct Decider<'a> {
     pub store: &'a Store,
     pub config: &'a Config,
     pub audit: Audit,
+    /// The risk that the operator has accepted.
+    pub allowed: Option<RequeueRisk>,
+}
+
+/// A risk of a requeue that an operator can accept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum RequeueRisk {
+    /// The event takes effect after a later event of its aggregate.
+    OutOfOrder,
 }
 
 /// What has happened to a batch. A dead letter that is in neither field did not have a suitable status.
@@ -47,6 +59,10 @@ const MAYBE_SENT: &str = "; an earlier publish may already have reached its cons
 
 const STAYS_IN_DOUBT: &str =
     "; its HTTP call may have been executed, and `consign trace` still shows its key";
+
+/// A client package stores a task's idempotency key itself, and no command replaces it.
+const RENEWED_PUSH: &str =
+    "a relay will push it again, but a task keeps the idempotency key that it passes to its provider";
 
 /// Warning for exclusive mode, where the leader publishes rows while they are still NEW.
 const MAYBE_READ: &str =
@@ -127,25 +143,26 @@ impl Decider<'_> {
         batch: &[LetterId],
         old_pushes: &[(Event, Arc<PushCutoff>)],
     ) -> anyhow::Result<Vec<anyhow::Result<String>>> {
-        let withheld = self.find_withheld(verb, batch).await?;
-        let why_withheld = |id: &LetterId| withheld.get(&event_id(id)?);
-        let allowed: Vec<LetterId> = batch.iter().filter(|id| why_withheld(id).is_none()).cloned().collect();
+        let remarks = if verb == Verb::Discard {
+            Remarks::new()
+        } else {
+            Box::pin(later_events::describe(self.store, self.config, batch)).await
+        };
+        let refusals = self.find_refusals(verb, batch, &remarks).await?;
+        let allowed: Vec<LetterId> = batch.iter().filter(|id| !refusals.contains_key(*id)).cloned().collect();
+        let renewed_pushes = self.find_renewed_pushes(verb, &allowed).await?;
 
         // The release commits before the requeue, after which a relay may claim the event at once. If the requeue
         // then fails, the release remains, but the row is still DEAD, so no relay pushes it.
-        for (event, cutoff) in old_pushes.iter().filter(|(event, _)| !withheld.contains_key(&event.id)) {
-            cutoff.release(event).await?;
+        let allowed_events: HashSet<EventId> = allowed.iter().filter_map(event_id).collect();
+        for (event, cutoff) in old_pushes {
+            if allowed_events.contains(&event.id) {
+                cutoff.release(event).await?;
+            }
         }
         let Decided { changed, mut failed } = self.execute(verb, &allowed).await?;
         let maybe_sent = self.find_maybe_sent(batch).await;
         let in_doubt = self.find_discarded_doubts(verb, batch).await;
-        let requeued: Vec<i64> =
-            changed.iter().filter(|_| verb != Verb::Discard).filter_map(delivery_id).collect();
-        let later_events = if requeued.is_empty() {
-            HashMap::new()
-        } else {
-            Box::pin(later_events::describe(self.store, self.config, &requeued)).await
-        };
 
         let mut results = Vec::with_capacity(batch.len());
         for id in batch {
@@ -162,17 +179,62 @@ impl Decider<'_> {
                 ""
             };
             results.push(if changed.contains(id) {
-                let later = delivery_id(id).and_then(|id| later_events.get(&id)).map_or("", String::as_str);
-                Ok(format!("{}{warning}{later}", verb.meaning(id)))
+                let meaning = if renewed_pushes.contains(id) { RENEWED_PUSH } else { verb.meaning(id) };
+                let later = remarks.get(id).map(|remark| format!("; {}", remark.text)).unwrap_or_default();
+                Ok(format!("{meaning}{warning}{later}"))
             } else if let Some(error) = failed.remove(id) {
                 Err(error.into())
-            } else if let Some(why) = why_withheld(id) {
-                Err(anyhow::anyhow!("the HTTP call {why}"))
+            } else if let Some(refusal) = refusals.get(id) {
+                Err(anyhow::anyhow!("{refusal}"))
             } else {
                 Err(self.explain_unchanged(id, verb).await)
             });
         }
         Ok(results)
+    }
+
+    /// Returns the dead letters that must stay as they are, each with the reason.
+    async fn find_refusals(
+        &self,
+        verb: Verb,
+        batch: &[LetterId],
+        remarks: &Remarks,
+    ) -> anyhow::Result<HashMap<LetterId, String>> {
+        let withheld = self.find_withheld(verb, batch).await?;
+        let keeps_order = self.allowed != Some(RequeueRisk::OutOfOrder);
+        let flag = if verb == Verb::Renew { " --new-effect" } else { "" };
+
+        let mut refusals = HashMap::new();
+        for id in batch {
+            if let Some(why) = event_id(id).and_then(|event| withheld.get(&event)) {
+                refusals.insert(id.clone(), format!("the HTTP call {why}"));
+            } else if let Some(remark) = remarks.get(id).filter(|remark| remark.breaks_order && keeps_order) {
+                let letter = shell_operand(&id.to_string());
+                let command = format!("consign dead requeue{flag} --allow out-of-order {letter}");
+                let refusal =
+                    format!("{}: discard it, or run `{command}` if the order does not matter", remark.text);
+                refusals.insert(id.clone(), refusal);
+            }
+        }
+        Ok(refusals)
+    }
+
+    /// Returns the pushes among the events that are sent as new calls.
+    async fn find_renewed_pushes(&self, verb: Verb, ids: &[LetterId]) -> anyhow::Result<HashSet<LetterId>> {
+        let mut pushes = HashSet::new();
+        let has_pushes =
+            self.config.direct_consumers().next().is_some() || self.config.push_outbox().is_some();
+        if verb != Verb::Renew || !has_pushes {
+            return Ok(pushes);
+        }
+        for id in ids {
+            if let Some(letter @ Letter::Event { .. }) = super::find(self.store, self.config, id).await?
+                && letter.consumer(self.config).is_some()
+            {
+                pushes.insert(id.clone());
+            }
+        }
+        Ok(pushes)
     }
 
     /// Returns the events that must not be requeued because their HTTP call may have been executed, each with

@@ -53,7 +53,8 @@ const BATCHED_BYTES_MAX: usize = 64 * 1024;
 impl<D: Backend> Inbox<D> {
     /// Binds the consumers and aggregates of a statement that looks up each aggregate.
     fn of_aggregates(&self, text: &Sql, consumers: &[String], aggregates: &[impl AsRef<str>]) -> Query {
-        let select = query(text).cases("consumers", consumers).list("keys", aggregates.iter().map(AsRef::as_ref));
+        let select =
+            query(text).cases("consumers", consumers).list("keys", aggregates.iter().map(AsRef::as_ref));
         if self.store().dialect().arrays { select.with_columns() } else { select }
     }
 
@@ -206,14 +207,19 @@ impl<D: Backend> Parking for Inbox<D> {
             return Ok(Vec::new());
         }
 
-        let select = self.of_aggregates(&Sql::own(self.store().dialect(), PARKED_HELD_AGGREGATES), consumers, aggregates);
+        let select = self.of_aggregates(
+            &Sql::own(self.store().dialect(), PARKED_HELD_AGGREGATES),
+            consumers,
+            aggregates,
+        );
         let held =
             |row: &Row| row.get::<bool>("is_held")?.then(|| row.get::<String>("aggregate")).transpose();
         Ok(self.store().list(select, held).await?.into_iter().flatten().collect())
     }
 
     async fn holders(&self, consumers: &[String], aggregates: &[&str]) -> Result<Vec<Holder>, StoreError> {
-        let select = self.of_aggregates(&Sql::own(self.store().dialect(), PARKED_HOLDERS), consumers, aggregates);
+        let select =
+            self.of_aggregates(&Sql::own(self.store().dialect(), PARKED_HOLDERS), consumers, aggregates);
         let holder = |row: &Row| {
             let leased_id: Option<i64> = row.get("leased_id")?;
             Ok(Holder {

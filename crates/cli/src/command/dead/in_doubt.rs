@@ -8,7 +8,7 @@ use consign_config::parts::store::connect::open_store_for_outboxes;
 use consign_core::event::EventId;
 use consign_core::finding::counted;
 use consign_operations::dead::decision::event_id;
-use consign_operations::dead::{COUNTED_MAX, Filters, Letter, LetterId, Verb, batches, letter};
+use consign_operations::dead::{COUNTED_MAX, Filters, Letter, LetterId, RequeueRisk, Verb, batches, letter};
 use consign_operations::effects::undecided;
 use consign_operations::output::{self, Exit};
 use serde_json::json;
@@ -23,6 +23,7 @@ pub async fn renew(
     config: &Config,
     selection: LetterSelection,
     confirmed: Option<usize>,
+    allowed: Option<RequeueRisk>,
 ) -> anyhow::Result<Exit> {
     if let Some(usage_error) = selection.usage_error() {
         output::print_error(usage_error);
@@ -33,7 +34,7 @@ pub async fn renew(
     super::decision::print_notes(&notes);
     if confirmed == Some(ids.len()) && !ids.is_empty() {
         let by_ids = LetterSelection { ids, all: false, filters: Filters::default(), ..selection };
-        return super::decide(config, Verb::Renew, by_ids).await;
+        return super::decide(config, Verb::Renew, by_ids, allowed).await;
     }
 
     let calls = counted(ids.len(), "in-doubt HTTP call");

@@ -84,7 +84,12 @@ pub async fn requeue_only(config: &Config, selection: &LetterSelection) -> anyho
         return Ok(Exit::Usage);
     };
     let store = open_store_for_outboxes(config).await?;
-    requeue(&Decider { store: &store, config, audit: selection.actor.audit() }, queue, selection).await
+    requeue(
+        &Decider { store: &store, config, audit: selection.actor.audit(), allowed: None },
+        queue,
+        selection,
+    )
+    .await
 }
 
 /// Moves the messages of a dead-letter queue back to the consumer's queue, or only counts them.

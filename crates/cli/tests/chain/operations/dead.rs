@@ -119,21 +119,30 @@ async fn status_shows_the_wait_for_the_order_and_a_requeue_names_the_later_event
     deployment.until(WAIT_LIMIT, &parked("BEHIND"), 1).await;
 
     // A short wait is no problem.
-    deployment.run("UPDATE consign_parked_delivery SET parked_at = {long_ago} WHERE reason = 'BEHIND'").await;
+    deployment.run("UPDATE consign_parked_delivery SET parked_at = {long_ago}").await;
     let status = run_command(&["status"], &deployment.config).unwrapped();
-    assert_contains(&status.stdout, &["becomes a dead letter, for about 15 minutes at most"]);
-    assert_eq!(deployment.points(7).await, 0);
+    assert_contains(&status.stdout, &["\"e-1\" is failing and holds back 1 later message"]);
 
     deployment.insert_payment("e-0", 100, 8, 0).await;
+    deployment.until(WAIT_LIMIT, &parked("DEAD"), 1).await;
+    let id = ids(&deployment, &[]).pop().unwrap();
+    run_command(&["status"], &deployment.config)
+        .assert_stdout(0, &[&format!("$ consign dead requeue {id}\n")]);
+    assert_eq!(deployment.points(7).await, 0);
+
+    let skip = ["skip", "--consumer", "points-award", "--message", "e-1", "--reason", "T-1"];
+    run_command(&skip, &deployment.config).assert_success();
     deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 5).await;
     drain(everything).await;
     // The events of one transaction have equal times. The classic tables on MySQL have no sequence to tell them apart.
     if matches!(deployment.sql(), Sql::Sqlite(_)) {
         deployment.run("UPDATE outbox_event SET created_at = {long_ago}").await;
     }
-    let id = ids(&deployment, &[]).pop().unwrap();
-    let requeued = run_command(&["dead", "requeue", &id], &deployment.config).unwrapped();
-    assert!(requeued.mentions("the later event \"e-2\" of its aggregate was applied"), "{}", requeued.stdout);
+    let later = "the later event \"e-2\" of its aggregate was applied";
+    run_command(&["dead", "requeue", &id], &deployment.config)
+        .assert_stderr(1, &[later, "--allow out-of-order"]);
+    run_command(&["dead", "requeue", &id, "--allow", "out-of-order"], &deployment.config)
+        .assert_stdout(0, &[later]);
 }
 
 async fn a_delivery_that_cannot_be_requeued_does_not_hold_back_its_batch(deployment: Deployment) {

@@ -23,6 +23,9 @@ pub async fn only_the_dead_letter_of_ordered_mode_blocks_its_aggregate(upgrade: 
     until_effects_include(&upgrade, &upgrade.ids(is_free)).await;
     assert_eq!(upgrade.effects().await, upgrade.ids(is_free));
 
+    // Only the dead letter that has blocked nothing has been overtaken.
+    let requeue = ["dead", "requeue", "--allow", "out-of-order", "a1-rejected"];
+    run_command(&requeue, &deployment.config).assert_success();
     run_command(&["dead", "requeue", "--all", "--yes"], &deployment.config).assert_success();
     // The relay would look at the blocked events again only at its next scan.
     let waiting = "event_id IN ('b2-blocked', 'b3-blocked', 'c1-scheduled')";

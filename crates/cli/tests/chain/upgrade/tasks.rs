@@ -84,9 +84,11 @@ pub async fn each_task_continues_with_its_count_of_runs_and_its_idempotency_key(
     // `d2-blocked` waits behind its dead letter, and the copy of a marker makes `once` a duplicate.
     assert_effects(1, &AFTER_BACKOFF).await;
 
-    for id in ["charge-declined", "d1-declined", "g1-flaky"] {
+    for id in ["charge-declined", "d1-declined"] {
         run_command(&["dead", "requeue", id], &deployment.config).assert_success();
     }
+    run_command(&["dead", "requeue", "g1-flaky", "--allow", "out-of-order"], &deployment.config)
+        .assert_success();
     // The relay would look at this event again only at its next scan.
     deployment.run("UPDATE outbox_event SET available_at = {now} WHERE event_id = 'd2-blocked'").await;
     assert_effects(0, &[&AFTER_BACKOFF[..], &AFTER_REQUEUE].concat()).await;

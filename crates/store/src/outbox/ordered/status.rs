@@ -32,13 +32,8 @@ impl<D: Backend> OrderedOutbox<D> {
         // apply the limit.
         let source_rows = self.outbox.source_rows.as_deref();
         let flags = [(Flag::KEPT, source_rows.is_some())];
-        let blocked = Sql::with_flags(
-            self.outbox.dialect(),
-            BLOCKED_SELECT,
-            &prepared.names,
-            &prepared.shape,
-            flags,
-        );
+        let blocked =
+            Sql::with_flags(self.outbox.dialect(), BLOCKED_SELECT, &prepared.names, &prepared.shape, flags);
         let limit = if source_rows.is_some() { DEAD_AGGREGATES_MAX } else { BLOCKED_MAX };
 
         let reading = self.outbox.store().read(move |session| {
