@@ -79,6 +79,8 @@ pub struct Paths {
 pub struct Host {
     /// Replaces the fleet's program.
     pub program: Option<PathBuf>,
+    /// Replaces the role's command.
+    pub command: Option<&'static str>,
     pub variables: Vec<(&'static str, String)>,
 }
 
@@ -158,7 +160,11 @@ impl Fleet {
         let log = self.paths.folder.join(format!("{name}.log"));
         let program = host.program.as_ref().unwrap_or(&self.paths.program);
         let mut command = isolated(program);
-        command.arg(role.command()).arg("--config").arg(config).env("CONSIGN__RELAY__NAME", &name);
+        command
+            .arg(host.command.unwrap_or(role.command()))
+            .arg("--config")
+            .arg(config)
+            .env("CONSIGN__RELAY__NAME", &name);
         command.envs(crate::sqs::CLIENT_VARIABLES).envs(host.variables.iter().cloned());
         if let (Role::Relay, Some(url)) = (role, &self.paths.collector_url) {
             command.env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", url);

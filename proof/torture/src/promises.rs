@@ -5,7 +5,8 @@
 //! - [`deployment`]: sets up a row's path; [`destination`]: the differences between the brokers
 //! - [`endpoint`]: receives pushes and webhooks
 //! - [`fault`]: injects a row's fault; [`verdict`]: checks the promises afterwards
-//! - [`second_type`]: audits the second event type; [`writes`]: counts the writes to rows
+//! - [`second_type`]: audits the second event type; [`order`]: checks the order across both types
+//! - [`writes`]: counts the writes to rows
 //!
 //! Each relay has its own proxies, so the rows run side by side on one set of servers.
 
@@ -13,6 +14,7 @@ mod deployment;
 mod destination;
 mod endpoint;
 mod fault;
+mod order;
 mod second_type;
 mod table;
 mod verdict;
@@ -30,7 +32,7 @@ use tokio::time::Instant;
 use crate::Arguments;
 use crate::servers::Servers;
 use deployment::Deployment;
-use table::{Broker, Extra, Fault, Row};
+use table::{Broker, Fault, Row};
 use verdict::Verdict;
 
 /// What all rows of a run share.
@@ -80,11 +82,11 @@ pub async fn run(arguments: &Arguments, seed: u64) -> Result<bool> {
     Ok(failed == 0)
 }
 
-/// Runs the rows with ordered pushes after the others. Each such push waits for the commit of the one before it, so on a
+/// Runs the rows with ordered pushes or webhooks after the others. Each such call waits for the commit of the one before it, so on a
 /// saturated machine its row falls behind the producers. The other rows just take larger batches.
 async fn run_rows(run: &Rc<Run>, rows: Vec<Row>, jobs: usize) -> Result<Vec<Report>> {
     let (ordered_pushes, others) =
-        rows.into_iter().partition(|row| row.has(Extra::Push) && row.has(Extra::Ordered));
+        rows.into_iter().partition(|row| row.ends_at_endpoint() && row.promises_order());
     let mut reports = run_concurrently(run, others, jobs).await?;
     reports.extend(run_concurrently(run, ordered_pushes, jobs.div_ceil(2)).await?);
     Ok(reports)

@@ -1,6 +1,7 @@
 //! The path of one row, set up as a user would: `init --yes`, `migrate`, `topology apply`, and two relays.
 //!
-//! No line that `init` wrote is changed. Environment variables give each relay its name and its addresses.
+//! No line that `init` wrote is changed, except to get a queue without a single active consumer. Environment
+//! variables give each relay its name and its addresses.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -20,12 +21,13 @@ use tokio::time::{Instant, sleep, timeout};
 use super::Run;
 use super::destination::Destination;
 use super::endpoint::{self, Endpoint, count_unapplied};
-use super::table::{Extra, Fault, Row, Table};
+use super::order::{APPLIED_TABLE, read_applied};
+use super::table::{Broker, Extra, Fault, Row, Table};
 use super::writes::log_writes;
 use crate::audit::Received;
 use crate::database::{Database, Kind};
 use crate::fleet::{Fleet, Host, Mode, Paths, Role};
-use crate::load::{EVENT_TYPE, Load, SECOND_EVENT_TYPE, SecondType, Shape};
+use crate::load::{EVENT_TYPE, Load, SECOND_EVENT_TYPE, SECOND_ID_PREFIX, SecondType, Shape};
 use crate::stage::{self, LEADER, TABLES};
 
 /// The time limit for any progress. A takeover may wait for a silent connection (30 s) and for two leader leases.
@@ -36,6 +38,8 @@ const STORE_URL: &str = "CONSIGN__STORE__URL";
 const INIT_CONFIG: &str = "consign.toml";
 /// The processes share one machine, so they cannot all use the port that `init` writes.
 const ANY_PORT: (&str, &str) = ("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0");
+/// The keys with which an HTTP destination reaches the endpoint, and gives it the header by which it deduplicates.
+const WEBHOOK_KEYS: &str = "proxy = \"none\"\nkey_header = \"webhook-id\"\n";
 
 impl Table {
     /// The table that the producers write.
@@ -108,6 +112,7 @@ impl Deployment {
         let mut init = vec!["init", "--yes", "--database", url.as_str()];
         init.extend(destination.init_arguments(&endpoint_url));
         stage::run(programs[0], &init, &init_config).await?;
+        adapt_init_config(row, &init_config)?;
         let written = if row.has(Extra::Worker) {
             // The signing key is the one that `init` has written.
             worker_config(&run.program, &endpoint_url)?.replace("${DATABASE_URL}", &url)
@@ -128,9 +133,10 @@ impl Deployment {
         // The first matching route applies, so the second route precedes the one that `init` wrote.
         let config =
             second_route(row, &destination, &endpoint) + &written + &destination.push_config(&endpoint_url);
-        // Pushes beside a broker have no default mode, and an earlier release has another one.
+        // A leader keeps the order for the broker but not for the pushes, and an earlier release has another default.
+        let is_unordered_queue = row.pushes_from_queue() && !row.has(Extra::Ordered);
         let needs_mode =
-            (row.pushes_from_queue() || row.has(Extra::EarlierStandby)) && !config.contains("[relay]");
+            (is_unordered_queue || row.has(Extra::EarlierStandby)) && !config.contains("[relay]");
         let config = config + if needs_mode { "[relay]\nmode = \"exclusive\"\n" } else { "" };
         std::fs::write(&paths.relay_config, &config)?;
         stage::run(programs[0], &["migrate"], &paths.relay_config).await?;
@@ -144,7 +150,7 @@ impl Deployment {
             stage::run(&run.program, &["migrate"], &paths.consumer_config).await?;
         }
         destination.prepare(&init_config).await?;
-        database.run(TABLES).await?;
+        database.run(&format!("{TABLES} {APPLIED_TABLE}")).await?;
         log_writes(&database, row.table).await?;
         if row.has(Extra::Scheduled) {
             database.run(&scheduled_rows(row.table)).await?;
@@ -161,7 +167,8 @@ impl Deployment {
             let (broker, address) = destination.start_proxies().await?;
             let mut variables = vec![(STORE_URL, store_url), (ANY_PORT.0, ANY_PORT.1.into())];
             variables.extend(address);
-            links.push(Links { store, broker, host: Host { program: Some(program.clone()), variables } });
+            let host = Host { program: Some(program.clone()), command: None, variables };
+            links.push(Links { store, broker, host });
         }
 
         let mut random = Random::new(run.seed);
@@ -199,10 +206,18 @@ impl Deployment {
         self.has_consumer && !self.row.has(Extra::Push)
     }
 
-    pub fn start_consumer(&mut self) -> Result<()> {
-        if self.has_consumer {
-            let variables = vec![(STORE_URL, self.process_url.clone()), (ANY_PORT.0, ANY_PORT.1.into())];
-            let host = Host { program: None, variables };
+    pub async fn start_consumers(&mut self) -> Result<()> {
+        let variables = vec![(STORE_URL, self.process_url.clone()), (ANY_PORT.0, ANY_PORT.1.into())];
+        let host = Host { variables, ..Host::default() };
+        if self.row.has(Extra::TwoProcesses) {
+            // Their relays have no proxies, so only a fault that needs none can have this extra.
+            for _ in 0..2 {
+                self.fleet.add_on(Role::Consumer, Host { command: Some("run"), ..host.clone() })?;
+            }
+            for slot in self.fleet.slots(Role::Consumer) {
+                self.wait_until_running(slot).await?;
+            }
+        } else if self.has_consumer {
             self.fleet.add_on(Role::Consumer, host)?;
         }
         Ok(())
@@ -211,7 +226,7 @@ impl Deployment {
     pub async fn wait_until_running(&self, slot: usize) -> Result<()> {
         ensure!(
             self.fleet.came_up(slot, PROGRESS_LIMIT).await?,
-            "a relay did not start: {}",
+            "a process did not start: {}",
             self.fleet.log(slot)
         );
         Ok(())
@@ -247,8 +262,18 @@ impl Deployment {
         })
     }
 
-    /// Returns the messages of the second type that have reached the broker or the endpoint so far.
+    /// Returns the messages of the second type that have reached their receiver so far.
     pub async fn read_second_type(&mut self) -> Result<Vec<Received>> {
+        if self.row.has(Extra::TwoConsumers) {
+            let applied =
+                read_applied(self).await?.into_iter().filter(|(id, _)| id.starts_with(SECOND_ID_PREFIX));
+            let copy = |(event_id, number): (String, u64)| Received {
+                event_id,
+                body: json!({ "number": number }).to_string(),
+                ..Received::default()
+            };
+            return Ok(applied.map(copy).collect());
+        }
         if !self.row.has(Extra::SecondTopic) {
             return Ok(endpoint::copies(self.endpoint.calls(), SECOND_EVENT_TYPE));
         }
@@ -281,11 +306,28 @@ async fn create_limited_role(server: &Database, name: &str, url: &str) -> Result
     Ok(format!("postgres://{name}:{name}@{address}"))
 }
 
+/// Makes the changes to the config of `init` that no flag of that command makes.
+fn adapt_init_config(row: Row, config: &Path) -> Result<()> {
+    const DESTINATION: &str = "[destination.main]\n";
+    let (old, new) = if row.has(Extra::TwoProcesses) {
+        // The queue is created before the config has a consumer, so it gets no single active consumer by default.
+        ("single_active_consumer = true\n", String::new())
+    } else if row.broker == Broker::Direct && row.has(Extra::Webhook) {
+        (DESTINATION, format!("{DESTINATION}{WEBHOOK_KEYS}"))
+    } else {
+        return Ok(());
+    };
+
+    let text = std::fs::read_to_string(config)?;
+    ensure!(text.contains(old), "`init` has not written {old:?}");
+    Ok(std::fs::write(config, text.replace(old, &new))?)
+}
+
 fn shape(row: Row) -> Shape {
     let second_type = if row.fault == Fault::HandlerOutage && row.has(Extra::Ordered) {
         // An ordered consumer must hold back the whole aggregate of a failed push, so no healthy event would be left.
         SecondType::OwnAggregates
-    } else if row.has_second_route() || row.has(Extra::Push) {
+    } else if row.has_second_route() || row.shares_receiver() {
         SecondType::SharedAggregates
     } else {
         SecondType::Absent
@@ -337,10 +379,10 @@ fn scheduled_rows(table: Table) -> String {
 fn second_route(row: Row, destination: &Destination, webhook: &Endpoint) -> String {
     if row.has(Extra::SecondTopic) {
         destination.second_route()
-    } else if row.has(Extra::Webhook) {
+    } else if row.has_second_route() {
         format!(
-            "[destination.webhook]\ntype = \"http\"\nurl = \"{}\"\nduplicates = \"harmless\"\nproxy = \"none\"\n\
-             allow_networks = [\"127.0.0.1/32\"]\nkey_header = \"webhook-id\"\n\
+            "[destination.webhook]\ntype = \"http\"\nurl = \"{}\"\nduplicates = \"harmless\"\n{WEBHOOK_KEYS}\
+             allow_networks = [\"127.0.0.1/32\"]\n\
              [[route]]\nevent_type = \"{SECOND_EVENT_TYPE}\"\ndestination = \"webhook\"\n",
             webhook.url()
         )

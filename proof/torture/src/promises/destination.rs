@@ -19,6 +19,17 @@ use crate::{kafka, rocketmq};
 /// The name of the consumer that pushes from a queue, and thus the `destination` of the rows that it stores.
 pub const PUSH_CONSUMER: &str = "app";
 
+/// The name of the SQL consumer of the second event type.
+pub const SECOND_CONSUMER: &str = "receipts";
+const SECOND_CONSUMER_KEYS: &str = r#"source = "main"
+key = "receipt:{number}"
+compare = []
+bind.number = { pointer = "/number", type = "integer" }
+"#;
+const LOG_STATEMENT: &str = r#"[[consumer.statement]]
+sql = "INSERT INTO applied (event_type, number) VALUES (:event_type, :number)"
+"#;
+
 pub struct Destination {
     row: Row,
     /// The name of the topic, or of the exchange and its queue.
@@ -82,12 +93,11 @@ impl Destination {
                 vec!["--broker", self.url.as_str(), "--name", self.topic.as_str()]
             }
             Broker::Rocketmq => vec!["--name-server", self.url.as_str(), "--name", self.topic.as_str()],
-            Broker::Direct => vec!["--push-to", endpoint],
+            Broker::Direct if self.row.has(Extra::Push) => vec!["--push-to", endpoint],
+            Broker::Direct => vec!["--broker", endpoint, "--duplicates", "harmless"],
         };
-        match (self.row.pushes_from_queue(), self.row.has(Extra::Ordered)) {
-            (true, true) => arguments.extend(["--ordered", "yes"]),
-            (false, false) if self.row.has(Extra::Push) => arguments.extend(["--ordered", "no"]),
-            _ => {}
+        if self.row.broker == Broker::Direct && !self.row.promises_order() {
+            arguments.extend(["--ordered", "no"]);
         }
         arguments
     }
@@ -95,11 +105,10 @@ impl Destination {
     /// Returns the lines that the row's pushes need after the output of `init`. That command writes no consumer for a
     /// queue.
     pub fn push_config(&self, endpoint: &str) -> String {
-        let is_ordered = self.row.has(Extra::Ordered);
         if self.row.pushes_from_queue() {
             format!(
                 "\n[[consumer]]\nname = \"{PUSH_CONSUMER}\"\nsource = \"main\"\nqueue = \"{}\"\n\
-                 push_to = \"{endpoint}\"\nordered = {is_ordered}\n",
+                 push_to = \"{endpoint}\"\n",
                 self.topic
             )
         } else {
@@ -172,7 +181,7 @@ impl Destination {
         format!("{}{}", self.topic, if is_late { "-late" } else { "" })
     }
 
-    /// Adds a SQL consumer to the output of `init`. Returns `None` without a broker, and for RocketMQ, where a
+    /// Adds the SQL consumers to the output of `init`. Returns `None` without a broker, and for RocketMQ, where a
     /// consumer needs a proxy.
     pub fn consumer_config(&self, written: &str) -> Option<String> {
         let name = self.subscribed();
@@ -183,7 +192,16 @@ impl Destination {
             Broker::Rabbitmq => format!("[[consumer]]\nqueue = \"{name}\""),
             Broker::Rocketmq | Broker::Direct => return None,
         };
-        Some(format!("{}\n{source}\n{CONSUMER}", written.replace(&self.topic, &name)))
+        let consumers = if self.row.has(Extra::TwoConsumers) {
+            format!(
+                "{source}\nevents = [\"{EVENT_TYPE}\"]\n{CONSUMER}{LOG_STATEMENT}\
+                 {source}\nevents = [\"{SECOND_EVENT_TYPE}\"]\nname = \"{SECOND_CONSUMER}\"\n\
+                 {SECOND_CONSUMER_KEYS}{LOG_STATEMENT}"
+            )
+        } else {
+            format!("{source}\n{CONSUMER}")
+        };
+        Some(format!("{}\n{consumers}", written.replace(&self.topic, &name)))
     }
 
     /// Creates the topology of `config`, which `init` wrote, except for the part that the row's fault delays.

@@ -86,7 +86,8 @@ impl Call {
     }
 }
 
-fn id_prefix(event_type: &str) -> &'static str {
+/// Returns the text with which the ids of an event type begin.
+pub fn id_prefix(event_type: &str) -> &'static str {
     match event_type {
         SECOND_EVENT_TYPE => SECOND_ID_PREFIX,
         _ if event_type.starts_with(JOB_PREFIX) => JOB_PREFIX,

@@ -4,6 +4,7 @@ mod kafka;
 mod outage;
 mod overload;
 mod push;
+mod schedule;
 mod stragglers;
 
 use std::ops::Range;
@@ -57,14 +58,14 @@ pub async fn inject(deployment: &mut Deployment) -> Result<()> {
     if fault != Fault::LongHandlers {
         deployment.start_relay().await?;
     }
-    if fault.delays_topic() {
+    if fault.delays_topic() && deployment.row.has_leader() {
         // The first election must not count as a wait of the healthy events.
         deployment.leader().await?;
     }
 
     let _traffic = deployment.load.grant_steadily(EVENT_INTERVAL);
     if !fault.delays_topic() {
-        deployment.start_consumer()?;
+        deployment.start_consumers().await?;
         wait_for_progress(deployment, "before the fault").await?;
     }
 
@@ -192,7 +193,7 @@ async fn create_topic_late(deployment: &mut Deployment, length: Duration) -> Res
     let outage = Outage::pass(deployment, length).await;
     let arrived = deployment.read_second_type().await;
     deployment.destination.create_missing(&deployment.init_config()).await?;
-    deployment.start_consumer()?;
+    deployment.start_consumers().await?;
     let checked = outage.check(deployment, None).await;
 
     let arrived = arrived?;

@@ -1,4 +1,4 @@
-//! Audits the messages of the second event type, which the ledger omits and no SQL consumer applies.
+//! Audits the messages of the second event type, which the ledger omits.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ impl Event {
     }
 }
 
-/// Compares the committed events with the `copies` that the broker or the endpoint has received.
+/// Compares the committed events with the `copies` that their receiver has got.
 pub async fn audit(deployment: &Deployment, copies: &[Received]) -> Result<Findings> {
     let committed = super::fault::events(deployment, SECOND_ID_PREFIX, "TRUE");
     let query = format!("SELECT CONCAT(number, ' ', aggregate_id) FROM {committed} ORDER BY number");

@@ -6,7 +6,10 @@ use serde::Serialize;
 use crate::database::Kind::{self, Mysql, Postgres};
 use crate::servers::{KAFKA, KAFKA_CLUSTER, RABBITMQ, ROCKETMQ_MASTERS};
 use Broker::{Direct, Kafka, Rabbitmq, Rocketmq};
-use Extra::{EarlierLeader, EarlierStandby, Large, Ordered, Push, Scheduled, SecondTopic, Webhook, Worker};
+use Extra::{
+    EarlierLeader, EarlierStandby, Large, Ordered, Push, Requeue, Scheduled, SecondTopic, TwoConsumers,
+    TwoProcesses, Webhook, Worker,
+};
 use Fault::{
     BrokerCutOff, DatabaseCutOff, DatabaseSilences, Deployment, DistantDatabase, EndpointOutage, Frozen,
     FullServer, HandlerOutage, Killed, LongHandlers, LongMissingTopic, LongSilences, LostConnections,
@@ -20,18 +23,18 @@ const ROWS: &[Row] = &[
     row(RefusingMaster, Rocketmq, Mysql, Existing, &[Scheduled, Webhook]),
     row(RefusingMaster, Rocketmq, Postgres, New, &[Large]),
     row(DistantDatabase, Direct, Postgres, New, &[Push]),
-    row(FullServer, Rabbitmq, Postgres, New, &[Push]),
+    row(FullServer, Rabbitmq, Postgres, New, &[Push, Ordered]),
     row(LongMissingTopic, Kafka, Mysql, Existing, &[Scheduled, SecondTopic]),
     row(LongMissingTopic, Rabbitmq, Postgres, New, &[SecondTopic]),
     row(LongMissingTopic, Rocketmq, Mysql, New, &[Large]),
     row(LongSilences, Kafka, Mysql, Existing, &[Large, Webhook]),
-    row(LongSilences, Rabbitmq, Postgres, New, &[]),
+    row(LongSilences, Rabbitmq, Postgres, New, &[TwoConsumers]),
     row(LongSilences, Rocketmq, Mysql, Existing, &[Large, Scheduled]),
     row(DatabaseSilences, Kafka, Postgres, Existing, &[Large]),
     row(DatabaseSilences, Rabbitmq, Mysql, New, &[Scheduled]),
     row(DatabaseSilences, Rocketmq, Postgres, New, &[Webhook]),
     row(MediumSilences, Kafka, Postgres, New, &[]).gating(),
-    row(MediumSilences, Rabbitmq, Mysql, Existing, &[]),
+    row(MediumSilences, Rabbitmq, Mysql, Existing, &[TwoConsumers]),
     row(MediumSilences, Rocketmq, Postgres, Existing, &[Large, Scheduled, Webhook]),
     row(LongHandlers, Direct, Postgres, New, &[Push, Ordered]).gating(),
     row(EndpointOutage, Direct, Postgres, New, &[Push, Scheduled]),
@@ -61,7 +64,7 @@ const ROWS: &[Row] = &[
     row(LostConnections, Kafka, Postgres, Existing, &[Scheduled]),
     row(SilentNode, Kafka, Mysql, New, &[Large, Webhook]),
     row(SilentNode, Rocketmq, Postgres, Existing, &[Scheduled]),
-    row(BrokerCutOff, Kafka, Mysql, New, &[Large, Webhook]),
+    row(BrokerCutOff, Kafka, Mysql, New, &[Large, SecondTopic]),
     row(BrokerCutOff, Rabbitmq, Postgres, Existing, &[Webhook]).gating(),
     row(BrokerCutOff, Rocketmq, Mysql, Existing, &[Large, Scheduled]),
     row(DatabaseCutOff, Kafka, Mysql, Existing, &[Webhook]),
@@ -70,17 +73,19 @@ const ROWS: &[Row] = &[
     row(Frozen, Kafka, Postgres, New, &[Large]),
     row(Frozen, Rabbitmq, Mysql, New, &[Large]).gating(),
     row(Frozen, Rocketmq, Postgres, Existing, &[Scheduled, Webhook]),
-    row(Killed, Kafka, Postgres, New, &[Large, Scheduled, Webhook]),
-    row(Killed, Rabbitmq, Mysql, New, &[]),
+    row(Killed, Kafka, Postgres, New, &[Large, Scheduled, SecondTopic]),
+    row(Killed, Rabbitmq, Mysql, New, &[TwoConsumers]),
     row(Killed, Rocketmq, Postgres, Existing, &[Scheduled]),
     row(RollingRestart, Kafka, Postgres, Existing, &[Scheduled]),
-    row(RollingRestart, Rabbitmq, Postgres, New, &[Large, Scheduled, Webhook]),
-    row(RollingRestart, Rocketmq, Mysql, New, &[Large, Webhook]),
+    row(RollingRestart, Rabbitmq, Postgres, New, &[Large, Scheduled, SecondTopic]),
+    row(RollingRestart, Rocketmq, Mysql, New, &[Large, SecondTopic]),
     row(Stragglers, Direct, Postgres, New, &[Push, Ordered, Worker]).gating(),
     row(Stragglers, Direct, Mysql, New, &[Push, Ordered]),
+    row(Stragglers, Direct, Postgres, New, &[Webhook]).gating(),
     row(Stragglers, Rabbitmq, Postgres, New, &[Push, Ordered]),
-    row(Stragglers, Rabbitmq, Mysql, New, &[]).gating(),
-    row(Stragglers, Kafka, Postgres, Existing, &[]),
+    row(Stragglers, Rabbitmq, Mysql, New, &[TwoConsumers, TwoProcesses, Requeue]).gating(),
+    row(Stragglers, Rabbitmq, Postgres, New, &[TwoProcesses]),
+    row(Stragglers, Kafka, Postgres, Existing, &[Requeue]),
     row(Killed, Kafka, Mysql, New, &[EarlierLeader]),
     row(Killed, Rabbitmq, Postgres, Existing, &[EarlierStandby]),
     row(RollingRestart, Rocketmq, Postgres, Existing, &[EarlierLeader]),
@@ -130,7 +135,8 @@ pub enum Fault {
     Killed,
     /// SIGTERM and a restart for each relay, while it leads.
     RollingRestart,
-    /// The endpoint cuts its connections, refuses new ones, and then answers 503 for a while.
+    /// The endpoint cuts its connections, refuses new ones, and then answers 503 for a while. If consign's own
+    /// table has ordered pushes, a scheduled event becomes due meanwhile.
     Deployment,
     /// The endpoint answers 503 for one of two event types.
     HandlerOutage,
@@ -163,7 +169,7 @@ pub enum Broker {
     Rabbitmq,
     /// RocketMQ 4 with two masters, over the classic protocol.
     Rocketmq,
-    /// The relays push straight from the table.
+    /// The relays call the endpoint straight from the table.
     #[serde(rename = "none")]
     Direct,
 }
@@ -182,7 +188,7 @@ pub enum Table {
 pub enum Extra {
     /// A consumer with `push_to` gets two event types, from the broker's queue if there is a broker.
     Push,
-    /// The pushes keep the order: by default without a broker, and otherwise with `ordered = true`.
+    /// The pushes keep the order, which is the default.
     Ordered,
     /// The config is the one that a client package writes for its worker.
     Worker,
@@ -190,10 +196,17 @@ pub enum Extra {
     Large,
     /// The table begins with rows that are due tomorrow.
     Scheduled,
-    /// A second event type goes to an HTTP destination.
+    /// A second event type goes to an HTTP destination. Without a broker, both types do.
     Webhook,
     /// A second event type has its own topic or binding at the same broker.
     SecondTopic,
+    /// Both event types go to one RabbitMQ queue, and each has its own SQL consumer.
+    TwoConsumers,
+    /// Two processes of `consign run` consume a RabbitMQ queue that has no single active consumer. The row needs a
+    /// new table: with the other, events alternate between the aggregates, so each process would get whole aggregates.
+    TwoProcesses,
+    /// The failing event of [`Stragglers`] becomes a consumer's dead letter, which an operator then requeues.
+    Requeue,
     /// An earlier release writes the config, creates the tables, and leads first.
     EarlierLeader,
     /// The standby is an earlier release.
@@ -214,7 +227,17 @@ impl Row {
     }
 
     pub fn has_second_route(&self) -> bool {
-        self.has(Webhook) || self.has(SecondTopic)
+        self.has(Webhook) && self.broker != Direct || self.has(SecondTopic)
+    }
+
+    /// Returns whether the endpoint gets both event types.
+    pub fn ends_at_endpoint(&self) -> bool {
+        self.has(Push) || self.broker == Direct
+    }
+
+    /// Returns whether one receiver gets both event types, so that the order must hold across them.
+    pub fn shares_receiver(&self) -> bool {
+        self.ends_at_endpoint() || self.has(TwoConsumers)
     }
 
     pub fn pushes_from_queue(&self) -> bool {
@@ -227,10 +250,10 @@ impl Row {
         self.fault == LongMissingTopic && self.has(SecondTopic)
     }
 
-    /// Returns whether the config must choose the mode. Pushes need that to give up the order, or beside a broker, and an
-    /// earlier release has other defaults.
+    /// Returns whether the config must choose the mode. Pushes need that to give up the order, and an earlier release
+    /// has other defaults.
     pub fn states_mode(&self) -> bool {
-        self.pushes_from_queue() || self.has(Push) && !self.has(Ordered) || self.earlier_relay().is_some()
+        self.has(Push) && !self.has(Ordered) || self.earlier_relay().is_some()
     }
 
     pub fn promises_order(&self) -> bool {
@@ -239,12 +262,12 @@ impl Row {
 
     /// Returns whether the events of the second type must keep the order among themselves.
     pub fn promises_second_order(&self) -> bool {
-        self.has(SecondTopic) || self.has(Ordered)
+        !self.has(Push) || self.has(Ordered)
     }
 
     /// Returns whether one relay stands by. Otherwise the relays share the work.
     pub fn has_leader(&self) -> bool {
-        self.table == Existing || (self.broker != Direct && !self.has(Ordered))
+        self.table == Existing || (self.broker != Direct && !self.has(Ordered) && !self.has(Webhook))
     }
 
     pub fn earlier_relay(&self) -> Option<Extra> {
@@ -264,7 +287,7 @@ impl Row {
 
     /// Returns a name that `--only` accepts.
     pub fn name(&self) -> String {
-        let extras = [Push, Ordered, Worker, EarlierLeader, EarlierStandby]
+        let extras = [Push, Ordered, Worker, Webhook, TwoProcesses, EarlierLeader, EarlierStandby]
             .into_iter()
             .filter(|&extra| self.has(extra));
         let words: Vec<_> = self.main_words().into_iter().chain(extras.map(word)).collect();

@@ -7,11 +7,11 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use super::deployment::{Deployment, PROGRESS_LIMIT, SCHEDULED_ROWS};
-use super::destination::PUSH_CONSUMER;
+use super::destination::{PUSH_CONSUMER, SECOND_CONSUMER};
 use super::endpoint::JOB_PREFIX;
 use super::table::{Extra, Fault, Table};
 use super::writes::{self, Writes};
-use super::{endpoint, second_type};
+use super::{endpoint, order, second_type};
 use crate::audit::{self, Findings};
 use crate::load::{EVENT_TYPE, SECOND_EVENT_TYPE, SECOND_ID_PREFIX};
 
@@ -70,6 +70,14 @@ impl Verdict {
                 deployment.wait_for_count(UNAPPLIED, |count| count == 0, "events were not applied").await,
             );
         }
+        if row.has(Extra::TwoConsumers) {
+            let unapplied = format!(
+                "SELECT COUNT(*) FROM {} AND number NOT IN (SELECT number FROM applied WHERE event_type = '{SECOND_EVENT_TYPE}')",
+                super::fault::events(deployment, SECOND_ID_PREFIX, "TRUE")
+            );
+            let what = "events of the second type were not applied";
+            self.record(deployment.wait_for_count(&unapplied, |count| count == 0, what).await);
+        }
         deployment.fleet.stop()?;
         deployment.links.clear();
         self.failures.append(&mut deployment.fleet.exits);
@@ -100,13 +108,23 @@ impl Verdict {
             endpoint::count_changed_ids(&deployment.endpoint.calls()),
             "calls had another webhook-id than their event's first call",
         );
+        if row.shares_receiver() && row.promises_order() {
+            self.forbid(
+                order::count_overtaking(deployment).await?,
+                "events took effect before an earlier event of their aggregate, of either type",
+            );
+        }
         self.audit_second_type(deployment).await?;
         self.audit_main_type(deployment, &acknowledged).await
     }
 
     async fn audit_second_type(&mut self, deployment: &mut Deployment) -> Result<()> {
         let copies = deployment.read_second_type().await?;
-        let findings = second_type::audit(deployment, &copies).await?;
+        let mut findings = second_type::audit(deployment, &copies).await?;
+        if deployment.row.has(Extra::TwoConsumers) {
+            // These copies are effects, and not messages.
+            findings.doubled = std::mem::take(&mut findings.duplicates);
+        }
         self.judge(SECOND_EVENT_TYPE, findings, deployment.row.promises_second_order());
         Ok(())
     }
@@ -128,11 +146,19 @@ impl Verdict {
                 ))
                 .await?;
         }
+        if row.has(Extra::TwoConsumers) {
+            database
+                .run(&format!("DELETE FROM consumed_operation WHERE consumer_name = '{SECOND_CONSUMER}'"))
+                .await?;
+        }
+        if row.has(Extra::Requeue) {
+            database.run("DELETE FROM consign_dead_delivery WHERE resolved_at IS NOT NULL").await?;
+        }
         if row.table == Table::Existing {
             database.run(ALL_EVENTS).await?;
         }
 
-        let copies = if row.has(Extra::Push) {
+        let copies = if row.ends_at_endpoint() {
             endpoint::copies(deployment.endpoint.calls(), EVENT_TYPE)
         } else {
             timeout(PROGRESS_LIMIT, deployment.destination.read())
@@ -196,7 +222,7 @@ impl Verdict {
 /// Waits until the endpoint has applied every committed event that is routed to it.
 async fn wait_for_endpoint(deployment: &Deployment) -> Result<()> {
     let row = deployment.row;
-    if row.has(Extra::Push) {
+    if row.ends_at_endpoint() {
         deployment.wait_until_applied("SELECT event_id FROM ledger").await?;
     }
     if row.has(Extra::Push) || row.has(Extra::Webhook) {

@@ -7,10 +7,11 @@ use consign_testkit::process::Signal;
 use consign_testkit::waiting::poll;
 use tokio::time::sleep;
 
-use super::{Outage, among, event_ids, record_waiting, wait_for_progress, write_waiting_backlog};
+use super::{Outage, among, event_ids, record_waiting, schedule, wait_for_progress, write_waiting_backlog};
 use crate::load::SECOND_ID_PREFIX;
 use crate::promises::deployment::{Deployment, POLL_INTERVAL, PROGRESS_LIMIT};
 use crate::promises::endpoint::{Behaviour, Call, count_unapplied};
+use crate::promises::table::{Extra, Table};
 
 /// How long a deployment refuses connections, and how long it then answers 503.
 const DEPLOYMENT_STEP: Duration = Duration::from_secs(10);
@@ -20,15 +21,29 @@ const ENDPOINT_OUTAGE: Duration = Duration::from_mins(1);
 
 /// Stops the endpoint between a handler's commit and its answer. The new version answers 503 while it starts.
 pub async fn redeploy(deployment: &mut Deployment) -> Result<()> {
+    // In a source table, a due time may be the backoff of a former poller, and so keeps the row's place.
+    let has_schedule = deployment.row.has(Extra::Ordered) && deployment.row.table == Table::New;
+
     let unanswered = hold_answers(deployment).await?;
     deployment.endpoint.stop().await;
+    if has_schedule {
+        schedule::write_before_due_time(deployment).await?;
+    }
     write_waiting_backlog(deployment).await?;
     sleep(DEPLOYMENT_STEP).await;
     deployment.endpoint.set(Behaviour::Unavailable);
     deployment.endpoint.listen().await?;
     sleep(DEPLOYMENT_STEP).await;
+    if has_schedule {
+        schedule::write_after_due_time(deployment).await?;
+    }
+
     recover(deployment).await?;
-    wait_for_duplicate(deployment, &unanswered).await
+    wait_for_duplicate(deployment, &unanswered).await?;
+    if has_schedule {
+        schedule::check_order(deployment).await?;
+    }
+    Ok(())
 }
 
 pub async fn fail_one_handler(deployment: &mut Deployment) -> Result<()> {

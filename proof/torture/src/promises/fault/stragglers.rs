@@ -11,13 +11,16 @@ use crate::database::Kind;
 use crate::load::scattered_id;
 use crate::promises::deployment::{Deployment, POLL_INTERVAL, PROGRESS_LIMIT};
 use crate::promises::endpoint::{Behaviour, SLOW_EVENT};
+use crate::promises::table::Extra;
 use crate::promises::verdict::UNAPPLIED;
+use crate::stage;
 
 /// The events before the scheduled one, and those after it. Two events with this distance have the same aggregate.
 const HALF: u64 = 24;
-/// How long the event goes on failing after its first failure. A consumer's five attempts last 15 seconds.
+/// How long the event goes on failing after its first failure, or stays a dead letter. A consumer's five attempts last 15 seconds.
 const FAILING: Duration = Duration::from_secs(3);
 const SCHEDULED_ID: &str = "scheduled-straggler";
+const DEAD_LETTERS: &str = "SELECT COUNT(*) FROM consign_dead_delivery";
 
 pub async fn hold_up_aggregate(deployment: &mut Deployment) -> Result<()> {
     let numbers = deployment.load.reserve(2 * HALF);
@@ -42,6 +45,9 @@ pub async fn hold_up_aggregate(deployment: &mut Deployment) -> Result<()> {
     }
     deployment.endpoint.set(Behaviour::Stragglers { failing: None, slow });
     failed.context("the fault had no effect: the event did not fail")?;
+    if deployment.row.has(Extra::Requeue) {
+        requeue(deployment).await?;
+    }
 
     wait_for_progress(deployment, "behind a scheduled event").await?;
     if deployment.has_sql_consumer() {
@@ -67,7 +73,22 @@ async fn schedule_behind(deployment: &Deployment, number: u64) -> Result<()> {
     Ok(deployment.database.run(&insert).await?)
 }
 
+/// No later event of the aggregate may have been applied, so the command must need no flag that allows an overtaking.
+async fn requeue(deployment: &Deployment) -> Result<()> {
+    let dead = deployment.database.number(DEAD_LETTERS).await?;
+    ensure!(dead == 1, "the consumers have {dead} dead letters, although only one event failed");
+
+    let paths = deployment.fleet.paths();
+    let command = ["dead", "requeue", "--side", "inbox", "--all", "--yes"];
+    stage::run(&paths.program, &command, &paths.consumer_config).await
+}
+
 async fn wait_for_failure(deployment: &Deployment) -> Result<()> {
+    if deployment.row.has(Extra::Requeue) {
+        return deployment
+            .wait_for_count(DEAD_LETTERS, |count| count > 0, "messages were dead letters")
+            .await;
+    }
     if deployment.has_sql_consumer() {
         let parked = "SELECT COUNT(*) FROM consign_parked_delivery";
         return deployment.wait_for_count(parked, |count| count > 0, "messages were parked").await;
