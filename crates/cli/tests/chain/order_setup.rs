@@ -65,6 +65,7 @@ fn the_manifest_the_examples_and_the_guides_state_no_mode() {
         "examples/kafka/consign.toml",
         "examples/points/consign.postgres.toml",
         "examples/rocketmq/consign.toml",
+        "examples/shop/consign.toml",
         "examples/shop/external.toml",
         "examples/spring-rocketmq/consign.toml",
         "docs/guides/kafka.md",
