@@ -287,12 +287,12 @@ sections! {
         /// The relay's name in database records and logs.
         pub name: String = "relay".into(),
         /// [`"exclusive"`](../guides/ordering.md#exclusive-mode): one leader publishes, in order unless an event fails.
-        /// [`"ordered"`](../guides/ordering.md#ordered-mode): each aggregate's events are published one at a time.
-        /// `"competing"`: all relays publish, in no order. Default:
+        /// [`"ordered"`](../guides/ordering.md#ordered-mode): each aggregate's events are published one at a time,
+        /// across all destinations. `"competing"`: all relays publish, in no order. Default:
         /// [the mode that keeps the order](../guides/ordering.md#the-default-mode).
         pub mode: Option<String>,
         /// Ordered mode: with `"block"`, a DEAD event blocks the later events of its aggregate until you
-        /// requeue or discard it. `"skip"` publishes them.
+        /// requeue or discard it. `"skip"` publishes them. Without this key and `mode`, a dead HTTP call blocks nothing.
         pub on_dead: String = "block".into(),
         /// Ordered mode on a database server: the number of partitions by which relays divide the aggregates,
         /// 1 to 1024. Use the same value for all relays of an outbox. Without this key, relays that have only HTTP

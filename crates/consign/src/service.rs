@@ -52,8 +52,8 @@ use tables::{OpenedTables, ServiceTables};
 /// Builds a relay and its consumers: choose a broker, add consumers, then call [`start`](Self::start).
 ///
 /// **By default, the events of each aggregate are published in order**: in exclusive mode from a database server to
-/// RabbitMQ, Kafka or the embedded queue, and in ordered mode from SQLite or to a destination of your own. RocketMQ and
-/// HTTP calls get no order by default. To state a mode, call [`exclusive`](Self::exclusive) or
+/// RabbitMQ, Kafka or the embedded queue, and in ordered mode from SQLite, to a destination of your own, or with HTTP
+/// calls. RocketMQ gets no order by default. To state a mode, call [`exclusive`](Self::exclusive) or
 /// [`competing`](Self::competing), or pass [`RelaySettings::ordered`] to [`relay_settings`](Self::relay_settings).
 #[must_use = "nothing runs before `start`"]
 pub struct Consign<DB: Supported> {
@@ -121,7 +121,7 @@ pub enum StartError {
     /// The relay is set to keep an order that the database's engine breaks.
     #[error("{0}")]
     Engine(String),
-    /// The service must state a mode, or the outbox lacks the index that its mode needs.
+    /// The outbox lacks the index that its mode needs.
     #[error("{0}")]
     Mode(String),
     /// The broker URL is invalid.
@@ -288,8 +288,9 @@ impl<DB: Supported> Consign<DB> {
         self
     }
 
-    /// Selects competing mode, which gives up the order of events: all instances of the service publish, and the outbox
-    /// needs no further index. [`RelaySettings::ordered`] overrides this.
+    /// Selects competing mode, which gives up the order of events: all instances of the service publish, the outbox
+    /// needs no further index, and all read a RabbitMQ queue that has no single active consumer.
+    /// [`RelaySettings::ordered`] overrides this.
     pub fn competing(mut self) -> Self {
         self.mode = Some(ModeChoice::Competing);
         self

@@ -122,7 +122,7 @@ sections! {
         /// The delay before the first retry. It doubles up to one minute, and for pushes up to 15 minutes.
         pub retry_delay_seconds: u64 = ConsumerSettings::default().retry_delay.as_secs(),
         /// While every message fails with a [data error](../behaviour/failures.md#consumers), the consumer
-        /// reads at full speed until this many are parked. 1 to 1000000.
+        /// reads at full speed until this many are parked, not counting those that wait behind another. 1 to 1000000.
         pub parked_max: u64 = consign_core::consumer::pacing::PARKED_MAX.into(),
         /// What to do after recording a conflict in `consign_conflict`: `"record_and_ack"`, `"dead_letter"`,
         /// or `"stop"` to stop the consumer.

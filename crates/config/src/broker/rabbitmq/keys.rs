@@ -80,7 +80,8 @@ sections! {
         pub dead_letter_strategy: Option<String>,
         /// Deliver to one consumer at a time, in order, and fail over to the next. Not for streams.
         /// Default for a new queue: `true` if one of this config's own consumers reads it, unless `relay.mode` is set to
-        /// `"competing"`.
+        /// `"competing"` or the consumer has `ordered = false`. If this key is `false`, all processes read at once,
+        /// in no order.
         pub single_active_consumer: Option<bool>,
         /// Quorum queues: the number of redeliveries after which RabbitMQ drops or dead-letters a message.
         /// `-1` means no limit, on every RabbitMQ version.
