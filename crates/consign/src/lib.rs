@@ -57,7 +57,8 @@
 //! let mut tx = pool.begin().await?;
 //! sqlx::query("UPDATE purchase_order SET status = 'PAID' WHERE id = ?").bind(42).execute(&mut *tx).await?;
 //! // The event type, the id of the order that it is about (the "aggregate"), and the payload.
-//! let event = NewEvent::new("OrderPaid", 42, r#"{"order":42,"user":7,"amount":100}"#);
+//! let mut event = NewEvent::new("OrderPaid", 42, r#"{"order":42,"user":7,"amount":100}"#);
+//! event.aggregate.kind = Some("order".into()); // so that order 42 and user 42 are two aggregates
 //! consign.outbox().append(&mut tx, event).await?;
 //! tx.commit().await?;
 //! consign.wakeup().wake(); // optional: publish now instead of at the next poll

@@ -95,11 +95,9 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     }
 
     let direct = config.direct_consumers().map(|(name, _)| name);
-    let consumers: Vec<&str> = config.own_consumers().map(|it| it.consumer.name()).chain(direct).collect();
+    let consumers: Vec<&str> = config.consumers.iter().map(|it| it.consumer.name()).chain(direct).collect();
     if !consumers.contains(&arguments.consumer.as_str()) {
-        output::print_error(format_args!(
-            "--consumer must be one of the consumers that consign runs or pushes to: {consumers:?}"
-        ));
+        output::print_error(format_args!("--consumer must be one of the config's consumers: {consumers:?}"));
         return Ok(Exit::Usage);
     }
 

@@ -102,7 +102,8 @@ impl<S: InboxStore> LeasedQueue<S> {
     }
 
     async fn hold(&self, duration: Duration) -> Result<bool, StoreError> {
-        self.store.hold(&format!("reader {}", self.reader.queue_name()), &self.holder, duration).await
+        let subject = format!("reader {} in {}", self.reader.queue_name(), self.options.connect.virtual_host);
+        self.store.hold(&subject, &self.holder, duration).await
     }
 
     /// After an error, the lease simply expires.

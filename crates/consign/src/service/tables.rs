@@ -34,9 +34,6 @@ impl ServiceTables {
     ) -> Result<OpenedTables<DB>, StartError> {
         let store = DB::Backend::beside(pool).await.map_err(StartError::Store)?;
         let database: Database = store.clone().into();
-        if let Some(finding) = relay.engine_finding(&database).await.map_err(StartError::Store)? {
-            return Err(StartError::Engine(format!("{}: {}", finding.text, finding.fix)));
-        }
 
         if self.creates {
             let schema = with_exact_payload(relay.schema(
@@ -54,6 +51,11 @@ impl ServiceTables {
         };
         let outbox = relay.admit(relay.open_outbox(database.clone(), self.outbox.clone())).await;
         let outbox = outbox.map_err(to_start_error)?;
+        if !matches!(outbox, Ok(RelayOutbox::Competing(_)))
+            && let Some(finding) = relay.engine_finding(&database).await.map_err(StartError::Store)?
+        {
+            return Err(StartError::Engine(format!("{}: {}", finding.text, finding.fix)));
+        }
         let outbox =
             outbox.map_err(|finding| StartError::Mode(format!("{}: {}", finding.text, finding.fix)))?;
         let outbox = outbox.check_schema().await.map_err(to_start_error)?;

@@ -262,7 +262,8 @@ impl Row {
 
     /// Returns whether the events of the second type must keep the order among themselves.
     pub fn promises_second_order(&self) -> bool {
-        !self.has(Push) || self.has(Ordered)
+        // A source table's leader keeps no order for webhooks beside a broker.
+        if self.has(Push) { self.has(Ordered) } else { !(self.has(Webhook) && self.table == Existing) }
     }
 
     /// Returns whether one relay stands by. Otherwise the relays share the work.
