@@ -44,7 +44,7 @@ mod success;
 mod turns;
 mod worker;
 
-pub use order::{ConsumerOrder, OrderScope, aggregate_of};
+pub use order::{AGGREGATE_ID, ConsumerOrder, OrderScope, aggregate_of};
 pub use parked::{AnyReceipt, ParkedReceipt, Wait};
 pub use queues::{Batch, Bounds, Course, WorkerQueues};
 pub use shared_queue::ConsumerTurns;

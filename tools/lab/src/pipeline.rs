@@ -235,7 +235,7 @@ impl IdleCheck<'_> {
         let consumed = !self.consumers
             || (self.unacked.is_empty()
                 && self.queue.left().await? == 0
-                && none("SELECT COUNT(*) FROM consign_parked_delivery").await?);
+                && none("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason <> 'DEAD'").await?);
         Ok(relayed && consumed)
     }
 }

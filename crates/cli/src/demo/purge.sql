@@ -11,7 +11,7 @@ WHERE id BETWEEN 2 AND (SELECT MAX(id) FROM purchase_order) - ?1
   -- No message about the order is still on its way.
   AND id NOT IN (SELECT CAST(aggregate_id AS INTEGER) FROM outbox_event WHERE status <> 'SENT')
   AND id NOT IN (SELECT CAST(body AS TEXT) ->> 'orderId' FROM consign_queue_message WHERE queue <> 'tap')
-  AND id NOT IN (SELECT CAST(payload AS TEXT) ->> 'orderId' FROM consign_parked_delivery)
+  AND id NOT IN (SELECT CAST(payload AS TEXT) ->> 'orderId' FROM consign_parked_delivery WHERE reason <> 'DEAD')
   -- Every event was published.
   AND id NOT IN (SELECT CAST(aggregate_id AS INTEGER) FROM outbox_event
                  WHERE event_id NOT IN (SELECT message_id FROM consign_queue_message WHERE queue = 'tap'))
@@ -34,6 +34,7 @@ DELETE FROM points_entry WHERE order_id IN (SELECT id FROM old);
 DELETE FROM sms_message WHERE order_id IN (SELECT id FROM old);
 DELETE FROM consumed_operation WHERE business_key IN (SELECT 'order:' || id || ':paid' FROM old);
 DELETE FROM consign_dead_delivery WHERE CAST(payload AS TEXT) ->> 'orderId' IN (SELECT id FROM old);
+DELETE FROM consign_parked_delivery WHERE CAST(payload AS TEXT) ->> 'orderId' IN (SELECT id FROM old);
 DELETE FROM consign_conflict WHERE CAST(payload AS TEXT) ->> 'orderId' IN (SELECT id FROM old);
 DELETE FROM consign_queue_message WHERE CAST(body AS TEXT) ->> 'orderId' IN (SELECT id FROM old);
 DELETE FROM outbox_event WHERE CAST(aggregate_id AS INTEGER) IN (SELECT id FROM old);

@@ -117,7 +117,7 @@ impl World {
         let sql = "SELECT (SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'),
                           (SELECT COUNT(*) FROM outbox_event WHERE status IN ('NEW', 'SENDING')),
                           (SELECT COUNT(*) FROM queue.consign_queue_message WHERE queue <> 'tap')
-                          + (SELECT COUNT(*) FROM points.consign_parked_delivery),
+                          + (SELECT COUNT(*) FROM points.consign_parked_delivery WHERE reason <> 'DEAD'),
                           (SELECT COUNT(*) FROM points.consumed_operation WHERE consumer_name = 'points-award')";
         let (sent, pending, undelivered, applied) = sqlx::query_as(sql).fetch_one(&self.connection).await?;
         Ok(DemoCounts { sent, pending, undelivered, applied })

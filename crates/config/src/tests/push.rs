@@ -30,7 +30,10 @@ fn a_wrong_push_is_rejected_at_its_key_without_its_url() {
             "push_to = 'http://a/'\nordered = true\n[relay]\nmode = 'competing'",
             "ordered: needs the relay's ordered mode",
         ),
-        ("external = true\nordered = true", "ordered: applies only with push_to"),
+        (
+            "external = true\nordered = true",
+            "ordered: consign does not read the queue of an external consumer",
+        ),
         ("push_to = 'http://a/'\nsuccess_status = 302", "success_status: 302 is out of range"),
         ("push_to = 'http://a/'\nconcurrency = 0", "concurrency: 0 is out of range"),
         ("external = true\nconcurrency = 9", "concurrency: applies only to a URL in push_to"),

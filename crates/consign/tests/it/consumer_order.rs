@@ -47,7 +47,7 @@ async fn later_messages_wait_across_a_restart_and_two_processes_apply_them_in_or
 }
 
 #[tokio::test]
-async fn a_dead_letter_ends_the_wait() {
+async fn later_messages_wait_behind_a_dead_letter_until_its_row_is_gone() {
     let world = World::new().await;
     for (version, user) in [(1, 8), (2, 7), (3, 7)] {
         publish(&world, version, user).await;
@@ -57,9 +57,14 @@ async fn a_dead_letter_ends_the_wait() {
     assert_eq!(world.number(AWARDS).await, 0);
 
     publish_unrelated(&world).await;
+    world.until(DEAD, 1).await;
+    publish(&world, 4, 7).await;
+    world.until("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'BEHIND'", 3).await;
+    assert_eq!(world.number(AWARDS).await, 1);
+
+    world.run("DELETE FROM consign_parked_delivery WHERE reason = 'DEAD'").await;
     world.until(PARKED, 0).await;
     consumer.drain().await;
 
-    assert_eq!(world.number(DEAD).await, 1);
-    assert_eq!(world.lines(APPLIED_VERSIONS).await, ["2", "3"]);
+    assert_eq!(world.lines(APPLIED_VERSIONS).await, ["2", "3", "4"]);
 }

@@ -93,15 +93,9 @@ async fn an_http_destination_gets_its_event_types_and_the_broker_gets_the_others
     let (folder, pool) = files().await;
     let (stub, options) = start_stub(&folder).await;
     let options = with_follow_up(options, "MoneyReturned");
-    let consign = || {
-        let consign = Consign::new(&pool).create_tables().embedded(folder.path().join("queue.db"));
-        consign.http_destination("refunds", &["Refund*"], options.clone())
-    };
-    // On SQLite, only ordered mode keeps the broker's order, and a failed call would then hold back its events.
-    let refusal = consign().start().await.map(drop).unwrap_err();
-    assert!(matches!(&refusal, StartError::Mode(text) if text.contains("Consign::competing")), "{refusal}");
-    let service =
-        consign().competing().consumer("points", "OrderPaid", Paid::key, award).start().await.unwrap();
+    let consign = Consign::new(&pool).create_tables().embedded(folder.path().join("queue.db"));
+    let consign = consign.http_destination("refunds", &["Refund*"], options);
+    let service = consign.consumer("points", "OrderPaid", Paid::key, award).start().await.unwrap();
 
     append(&pool, &service, NewEvent::new("RefundRequested", 7, r#"{"order":7}"#)).await;
     pay(&pool, &service, 1, 100).await;

@@ -12,7 +12,8 @@ use crate::guard::Step;
 use crate::inbox::{Failed, FailureOrigin, Unit};
 use crate::operation::Operation;
 
-pub(super) const AGGREGATE_ID: &str = "consign-aggregate-id";
+/// The header with the id of a message's aggregate.
+pub const AGGREGATE_ID: &str = "consign-aggregate-id";
 const AGGREGATE_TYPE: &str = "consign-aggregate-type";
 
 /// The length of the column that stores the aggregate of a parked delivery.

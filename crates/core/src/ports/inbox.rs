@@ -202,7 +202,8 @@ pub enum ParkReason {
 }
 
 /// The delay of a delivery that is parked as [`ParkReason::Behind`] or [`ParkReason::Dead`], which no time makes due.
-pub const NEVER_DUE: Duration = Duration::from_hours(100 * 365 * 24);
+/// A store must be able to add twice this time to the present.
+pub const NEVER_DUE: Duration = Duration::from_hours(15 * 365 * 24);
 
 /// A search for the deliveries whose wait behind earlier ones has ended; see [`Parking::followers_in_turn`].
 #[derive(Clone, Copy, Debug)]

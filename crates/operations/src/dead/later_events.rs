@@ -1,6 +1,6 @@
 //! Finds out whether later events of a dead letter's aggregate have taken effect, which a requeue could overwrite.
 //!
-//! Markers name no aggregate, so there are only two sources: the version that a guard stores, and the later events in
+//! Markers name no aggregate, so the sources are the version that a guard stores, a dead letter's place, and the later events in
 //! an outbox of the same config. The outbox can prove only that one was sent or applied, because the search has a limit and
 //! sent events are purged.
 
@@ -13,7 +13,7 @@ use consign_config::parts::Store;
 use consign_config::parts::service::relay_options;
 use consign_config::{Config, ConsumerConfig, OutboxConfig};
 use consign_core::chain_plan::Schedule;
-use consign_core::consumer::{OrderScope, aggregate_of};
+use consign_core::consumer::{AGGREGATE_ID, OrderScope, aggregate_of};
 use consign_core::delivery::Message;
 use consign_core::event::{Event, EventId, OUTBOX_HEADER};
 use consign_core::guard::Guard;
@@ -178,6 +178,7 @@ async fn look_up_deliveries(store: &Store, config: &Config, batch: &[LetterId]) 
         // The marker of a stored push does not show that its handler has applied it.
         if consumer.push_to().is_none() {
             remarks.extend(compare_versions(&inbox, name, &with_version).await?);
+            remarks.extend(check_places(&inbox, config, consumer, &letters, &without_version).await?);
             remarks.extend(search_outboxes(store, config, consumer, &without_version).await?);
         }
     }
@@ -217,6 +218,35 @@ async fn compare_versions(inbox: &Inbox, consumer: &str, all: &[(Requeued, i64)]
     Ok(remarks.collect())
 }
 
+/// Says which dead letters hold back their aggregates. Without an outbox, nothing shows that another one was not overtaken.
+async fn check_places(
+    inbox: &Inbox,
+    config: &Config,
+    consumer: &ConsumerConfig,
+    letters: &[DeadDeliveryRecord],
+    all: &[Requeued],
+) -> anyhow::Result<Remarks> {
+    let has_aggregate =
+        |it: &&Requeued| it.message.last_header(AGGREGATE_ID).is_some_and(|id| !id.is_empty());
+    let ids: HashSet<i64> = all.iter().filter(has_aggregate).map(|it| it.id).collect();
+    let letters: Vec<_> = letters.iter().filter(|it| ids.contains(&it.id) && needs_order(consumer)).collect();
+    let with_place = inbox.dead_letters_with_place(&letters).await?;
+
+    let remark = |id: i64| {
+        if with_place.contains(&id) {
+            return Some(Remark::harmless("the later messages of its aggregate wait for it"));
+        }
+        let text = "it has not held back the later messages of its aggregate, and may overwrite them".into();
+        (!config.produces()).then_some(Remark { text, breaks_order: true })
+    };
+    Ok(letters.iter().filter_map(|it| Some((LetterId::Delivery(it.id), remark(it.id)?))).collect())
+}
+
+/// A guard decides by itself whether a late message is applied.
+fn needs_order(consumer: &ConsumerConfig) -> bool {
+    consumer.order.scope != OrderScope::Nothing && consumer.consumer.guard().is_none()
+}
+
 /// Names, for each message, an event that a consumer of its queue has applied, and that certainly follows its own event.
 async fn search_outboxes(
     store: &Store,
@@ -230,8 +260,7 @@ async fn search_outboxes(
     }
     let shared = Arc::new(config.clone());
     let receivers = receivers_of_queue(&shared, consumer, &store.inbox(config)?);
-    // A guard decides by itself whether a late message is applied.
-    let breaks_order = consumer.order.scope != OrderScope::Nothing && consumer.consumer.guard().is_none();
+    let breaks_order = needs_order(consumer);
 
     for outbox in &config.outboxes {
         let may_be_from_here =

@@ -6,12 +6,15 @@
 use consign_core::delivery::Message;
 use consign_core::ports::{DeadDelivery, NEVER_DUE, ParkDelivery, ParkReason, StoreError};
 
+use crate::driver::database::Backend;
 use crate::driver::failure::is_missing;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::flag::Flag;
+use crate::inbox::Inbox;
 use crate::inbox::message_row::find_all;
 use crate::inbox::record::read_without_aborting;
+use crate::operators::record::DeadDeliveryRecord;
 use crate::operators::record::draft::{DeadDraft, ParkedDraft};
 use crate::sql::{PARKED_DISCARD, PARKED_FIND, PARKED_REQUEUE};
 
@@ -34,6 +37,39 @@ pub(super) fn draft(dead: &DeadDelivery<'_>, stored: &DeadDraft) -> Result<Optio
         })
     };
     dead.aggregate.map(draft).transpose()
+}
+
+impl<D: Backend> Inbox<D> {
+    /// Returns the ids of those of one consumer's dead letters that hold back their aggregates.
+    pub async fn dead_letters_with_place(
+        &self,
+        letters: &[&DeadDeliveryRecord],
+    ) -> Result<Vec<i64>, StoreError> {
+        let Some(consumer) = letters.first().map(|letter| letter.consumer.clone()) else {
+            return Ok(Vec::new());
+        };
+        let mut ids = Vec::new();
+        let mut identities = Vec::new();
+        for letter in letters {
+            let is_truncated = (letter.payload.len() as u64) < letter.payload_bytes;
+            let whole = if is_truncated { self.dead_delivery(letter.id).await? } else { None };
+            if let Ok(draft) = ParkedDraft::requeued(whole.as_ref().unwrap_or(letter)) {
+                ids.push(letter.id);
+                identities.push(draft.identity);
+            }
+        }
+
+        let read = |row: &Row| row.get::<bool>("is_waiting");
+        let reading = self.store().read(move |session| {
+            Box::pin(async move { find_all(session, PARKED_FIND, &consumer, &identities, read).await })
+        });
+        Ok(ids
+            .into_iter()
+            .zip(reading.await?)
+            .filter(|(_, row)| *row == Some(false))
+            .map(|(id, _)| id)
+            .collect())
+    }
 }
 
 /// Makes the rows of one consumer's requeued messages due. Returns the messages that have no such row.

@@ -164,6 +164,8 @@ async fn a_blocker_is_named(place: Place) {
         let harmless =
             [OrderedRow::new("first", "2"), OrderedRow::new("last", "2").due_in_millis(DAY_MILLIS)];
         site.append(&harmless, 3, false).await;
+        // A table without a sequence is ordered by this time.
+        site.update("created_at = '2026-01-01 00:00:00.000003' WHERE event_id = 'first'").await;
         let outbox = site.outbox().await;
 
         let [blocker] = find_blockers(&outbox, None).await.unwrap().try_into().unwrap();

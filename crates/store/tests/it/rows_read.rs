@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use consign_conformance::proxy::Proxy;
 use consign_core::event::EventId;
-use consign_core::ports::{DeadDelivery, FollowerSearch, InboxStore, Parking};
+use consign_core::ports::{DeadDelivery, FollowerSearch, InboxStore, NEVER_DUE, Parking};
 use consign_store::Database;
 use consign_store::operators::criteria::Criteria;
 use consign_store::record::{ConflictFilter, DeadFilter};
@@ -123,9 +123,10 @@ async fn parked_messages_are_read_in_batches(place: Place, step: &str) {
 
 async fn waiting_followers_are_read_by_no_poll_and_no_new_message(place: Place) {
     let columns = "consumer_name, content_digest, source, payload, reason, detail, attempts, due_at, parked_at, aggregate";
+    let days = NEVER_DUE.as_secs() / 86_400;
     let reason = "CASE WHEN number = 1 THEN 'DEAD' ELSE 'BEHIND' END";
     let values = format!(
-        "'{CONSUMER}', number, 's', '', {reason}, '', 0, TIMESTAMP '2120-01-01 00:00:00', {{now}}, 'blocked'"
+        "'{CONSUMER}', number, 's', '', {reason}, '', 0, {{now}} + INTERVAL '{days}' DAY, {{now}}, 'blocked'"
     );
     let meter = Meter::filled(place, &[("consign_parked_delivery", columns, &values)]).await;
     let inbox = inbox_on(meter.database.clone());

@@ -53,19 +53,25 @@ impl State {
         let whole = open.points.is_empty() || points == amounts;
         require!(self.log, "I16", None, whole, "{points} points were added, but the entries total {amounts}");
         self.check_order(open);
-        for entry in &open.entries {
-            self.check_turn(entry);
+        for (place, entry) in open.entries.iter().enumerate() {
+            self.check_turn(entry, &open.entries[..place]);
         }
     }
 
     /// Checks I46: no fact overtakes one of its stream that was parked or dead-lettered before any consumer received it.
-    fn check_turn(&mut self, entry: &Entry) {
+    /// The entries `before` are in the same transaction.
+    fn check_turn(&mut self, entry: &Entry, before: &[Entry]) {
         let receipts = self.first_had.iter().filter(|((_, _, order), _)| *order == entry.order);
         let Some(received_at) = receipts.map(|(_, at)| *at).min() else { return };
         let is_ahead = |number: &usize| {
             let fact = &self.facts[*number];
+            let settles = |earlier: &Entry| {
+                let is_newer = earlier.stream == fact.stream && earlier.version >= fact.version;
+                earlier.order == fact.order || self.rule == Rule::ApplyIfNewer && is_newer
+            };
             fact.stream == entry.stream
                 && fact.order != entry.order
+                && !before.iter().any(settles)
                 && self.holds_back_since(*number).is_some_and(|since| since < received_at)
         };
         let overtaken = (0..self.facts.len()).find(is_ahead);
@@ -82,7 +88,9 @@ impl State {
     /// Returns since when a fact must hold back its stream, if it must.
     fn holds_back_since(&self, number: usize) -> Option<Monotonic> {
         let fact = &self.facts[number];
-        let has_result = self.applied(fact) || self.conflicting(fact) || self.stale(fact);
+        // A conflict is recorded only after the commit of its batch.
+        let has_result =
+            self.tables.entries.contains_key(&fact.order) || self.conflicting(fact) || self.stale(fact);
         if self.rule == Rule::Sequential || has_result || fact.undecodable || self.purges.precedes(fact.order)
         {
             return None;

@@ -5,7 +5,7 @@
 
 use anyhow::ensure;
 use consign_config::Config;
-use consign_core::relay::Order;
+use consign_core::relay::{DeadHead, Order};
 use consign_store::SourceTable;
 
 use super::arguments::Arguments;
@@ -17,9 +17,15 @@ const ORDERED_SECTION: &str = "\n# Publishes the events of each aggregate_id one
 const COMPETING_SECTION: &str =
     "\n# Gives up the order of events (docs/guides/ordering.md).\n[relay]\nmode = \"competing\"";
 
-/// The cost of ordered mode.
-pub const HOLD_BACK_NOTE: &str = "An event that fails holds back the later events of its key, and a dead letter does so \
-     until you requeue or discard it.";
+/// Returns the cost of ordered mode, or its exception for calls to a third party.
+pub fn hold_back_note(config: &Config) -> &'static str {
+    if config.relay.settings.order == (Order::PerAggregate { dead: DeadHead::Block }) {
+        "An event that fails holds back the later events of its key, and a dead letter does so until you requeue or discard it."
+    } else {
+        "A call that is retried holds back the later events of its key, but they overtake a dead one. A call that is unsafe to \
+         repeat is dead after its first 5xx or timeout. To make them wait, run init again with --force --ordered yes."
+    }
+}
 
 /// Writes `[relay]` if the config must state its mode, and returns whether it did. A broker's destination and routes
 /// must be in the draft, because they decide the default.
@@ -64,7 +70,7 @@ pub fn order_flags(table: &SourceTable) -> String {
 /// Returns the notes about the order of the events in a table with consign's own columns.
 pub fn order_notes(draft: &Draft, config: &Config, destination: ChosenDestination) -> Vec<String> {
     let exception = if config.relay.settings.order != Order::Competing {
-        HOLD_BACK_NOTE
+        hold_back_note(config)
     } else if config.relay.exclusive {
         "Later events overtake an event that fails; to prevent that, run init again with --force --ordered yes."
     } else if draft.keeps_order {

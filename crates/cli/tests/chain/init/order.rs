@@ -107,6 +107,20 @@ fn init_pushes(deployment: &Deployment, flags: &[&str]) -> CommandOutput {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_note_for_a_webhook_says_whether_a_dead_call_is_overtaken() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let store = deployment.store_url();
+    let webhook = format!("http://127.0.0.1:{}/events", closed_port());
+    let usual = ["init", "--database", &store, "--broker", &webhook, "--yes", "--force"];
+
+    for (flags, note) in
+        [(&[][..], "they overtake a dead one"), (&["--ordered", "yes"], "a dead letter does so")]
+    {
+        run_command(&[&usual, flags].concat(), &deployment.config).unwrapped().assert_stdout(0, &[note]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn pushes_keep_the_order_of_a_pollers_table_with_a_key_and_a_sequence() {
     const KEY: &str = "--column=aggregate_id=order_no";
     const HELD_BACK: &str = "holds back the later events of its key, and a dead letter does so";

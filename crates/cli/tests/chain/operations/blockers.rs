@@ -15,7 +15,7 @@ use crate::web::Client;
 
 pub(super) const CHANGES: &str = "SELECT changes FROM account WHERE id = 7";
 pub(super) const DEAD: &str = "SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL";
-const ROUTE: &str = "[[route]]\nevent_type = '*'\ndestination = 'main'\n";
+pub(super) const ROUTE: &str = "[[route]]\nevent_type = '*'\ndestination = 'main'\n";
 
 /// Returns a consumer that has the name of its event type, and fails for an account that does not exist.
 fn consumer(name: &str, queue: &str) -> String {

@@ -94,10 +94,7 @@ async fn a_dead_delivery_is_requeued_and_applied_once_its_account_exists(deploym
     );
 
     assert_eq!(requeued["requeued"][0]["id"], id.as_str(), "{requeued}");
-    assert_contains(
-        &requeued.to_string(),
-        &["it is not known whether later events of its aggregate were applied"],
-    );
+    assert_contains(&requeued.to_string(), &["the later messages of its aggregate wait for it"]);
     deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 77", 100).await;
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
     assert!(ids(&deployment, &[]).is_empty());
@@ -157,7 +154,10 @@ async fn a_delivery_that_cannot_be_requeued_does_not_hold_back_its_batch(deploym
     assert_contains(&result["failed"].to_string(), &["of the message's 999 bytes"]);
     let left = list(&deployment, &[]);
     assert_eq!(left.iter().map(|letter| &letter["message_id"]).collect::<Vec<_>>(), ["dead-2"]);
-    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 2);
+    assert_eq!(
+        deployment.number("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'REQUEUED'").await,
+        2
+    );
 }
 
 async fn a_dead_delivery_is_discarded_and_stays_in_its_table(deployment: Deployment) {

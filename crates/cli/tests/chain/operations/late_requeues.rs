@@ -1,6 +1,6 @@
 //! A requeue that could overwrite a later event of its aggregate needs `--allow out-of-order`.
 
-use super::blockers::{CHANGES, DEAD, dead_letter_first, deploy_with_followers};
+use super::blockers::{CHANGES, DEAD, ROUTE, dead_letter_first, deploy_with_followers};
 use super::push_policy::deploy;
 use super::pushes::Handler;
 use crate::harness::command::{run_command, run_with_variables};
@@ -22,6 +22,10 @@ async fn a_message_that_another_consumer_of_its_queue_has_overtaken_is_refused()
     let task = client.post("/dead", "action=requeue&note=T-1&count=1&id=delivery:1").await;
     client.until(task.header("location"), "--allow out-of-order").await;
     assert_eq!(deployment.number(DEAD).await, 1);
+
+    let separate = deployment.copy_config("separate.toml", |text| text.replace(ROUTE, ""));
+    run_command(&["dead", "requeue", "delivery:1"], &separate)
+        .assert_stderr(1, &["has not held back", COMMAND]);
 
     let unordered = deployment.copy_config("unordered.toml", |text| {
         text.replace("attempts_max = 2", "attempts_max = 2\nordered = false")

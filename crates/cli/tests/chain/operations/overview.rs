@@ -73,9 +73,11 @@ async fn history_adds_up_ended_processes_without_a_dashboard_and_a_queue_of_dead
     let to_queue = "attempts_max = 2\ndead_letter = { destination = 'main', key = 'dead.points' }\n";
     deployment.copy_config("consign.toml", |text| text.replace("attempts_max = 2\n", to_queue));
     let processes = ["relay", "consume"].map(|command| Child::start(command, &deployment.config, &[]));
+    // Only a later success makes it a dead letter.
+    deployment.insert_event_of(3, "e-3", "OrderPaid", "{}").await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
     deployment.insert_payment("e-1", 1, 7, 5).await;
     deployment.insert_payment("e-2", 2, 7, 5).await;
-    deployment.insert_event("e-3", "OrderPaid", "{}").await;
     deployment.until(WAIT_LIMIT, RECORDED, 3 + 2 + 1).await;
     for process in processes {
         drain(process).await;

@@ -30,7 +30,7 @@ async fn a_consumer_is_not_ready_while_its_only_message_keeps_failing() {
     let line = log.lines().find(|line| line.contains("cannot parse message;"));
     assert!(line.is_some_and(|line| line.contains("message_id=\"e-bad\"")), "{log}");
 
-    deployment.insert_payment("e-good", 1, 7, 10).await;
+    deployment.insert_payment("e-good", 2, 7, 10).await;
     client.until("/readyz", "ready\n").await;
     drain(program).await;
 }

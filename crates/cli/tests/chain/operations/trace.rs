@@ -173,10 +173,13 @@ async fn dead_and_parked_deliveries_are_shown_with_their_reason(deployment: Depl
     deployment
         .until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL", 1)
         .await;
-    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
     // The consumer cannot parse this payload.
-    deployment.insert_event("e-2", "OrderPaid", "{\"orderId\":\"two\",\"userId\":7,\"amount\":1}").await;
-    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
+    deployment
+        .insert_event_of(2, "e-2", "OrderPaid", "{\"orderId\":\"two\",\"userId\":7,\"amount\":1}")
+        .await;
+    deployment
+        .until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery WHERE reason <> 'DEAD'", 1)
+        .await;
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
 
     let dead = trace(&deployment, &["e-1"]);

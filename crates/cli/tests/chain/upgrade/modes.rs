@@ -36,7 +36,9 @@ pub async fn each_event_has_one_effect_in_the_order_of_its_aggregate(upgrade: Up
     let mut requested: Vec<_> = upgrade.later_requests().into_iter().map(|request| request.name).collect();
     for aggregate in upgrade.events.iter().filter_map(|event| event.aggregate.as_ref()) {
         let ids = upgrade.ids(|event| event.aggregate.as_ref() == Some(aggregate));
-        assert!(requested.iter().filter(|id| ids.contains(id)).is_sorted(), "{requested:?}");
+        // A scheduled event has its place at its due time, which is after all others were written.
+        let places = requested.iter().filter(|id| ids.contains(id)).map(|id| (id.ends_with("-delayed"), id));
+        assert!(places.is_sorted(), "{requested:?}");
     }
     // Markers and idempotency keys would hide that a confirmed event was sent again.
     requested.sort();

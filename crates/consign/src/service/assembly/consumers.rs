@@ -50,7 +50,10 @@ pub struct ConsumerSpec<B = Database> {
 }
 
 /// A consumer's message parser and handler, of any type.
-pub struct AnyConsumer<B = Database>(Box<RunConsumer<B>>);
+pub struct AnyConsumer<B = Database> {
+    name: String,
+    run: Box<RunConsumer<B>>,
+}
 
 type RunConsumer<B> = dyn Fn(&Dependencies<B>, AnySource, Shutdown) -> Work<ConsumerEnd> + Send + Sync;
 
@@ -67,7 +70,8 @@ struct Dependencies<B> {
 
 impl<B: Backend> AnyConsumer<B> {
     pub fn new<C: Interpret<Transaction<B>> + 'static>(consumer: Arc<C>) -> Self {
-        Self(Box::new(move |dependencies, source, shutdown| {
+        let name = consumer.name().to_owned();
+        let run: Box<RunConsumer<B>> = Box::new(move |dependencies, source, shutdown| {
             let runtime = ConsumerRuntime {
                 inbox: Arc::new(consign_core::inbox::Inbox::new(dependencies.store.clone())),
                 consumer: Arc::clone(&consumer),
@@ -78,7 +82,8 @@ impl<B: Backend> AnyConsumer<B> {
                 clock: dependencies.clock,
             };
             runtime.run_with(source, dependencies.waiting.clone(), shutdown).boxed()
-        }))
+        });
+        Self { name, run }
     }
 }
 
@@ -111,8 +116,8 @@ impl<B: Backend> InboxSpec<B> {
         shutdown: &Shutdown,
     ) -> Result<(), OpenError> {
         let mut names = BTreeMap::<String, Vec<String>>::new();
-        for ConsumerSpec { reader, .. } in &self.consumers {
-            names.entry(reader.queue_name()).or_default().push(reader.consumer.clone());
+        for ConsumerSpec { reader, consumer, .. } in &self.consumers {
+            names.entry(reader.queue_name()).or_default().push(consumer.name.clone());
         }
         let queues: BTreeMap<String, QueueConsumers> =
             names.into_iter().map(|(queue, names)| (queue, QueueConsumers::new(names))).collect();
@@ -134,7 +139,7 @@ impl<B: Backend> InboxSpec<B> {
 
             let monitor = Arc::clone(monitor);
             let start: Start = Box::new(move |source, shutdown| {
-                let consuming = (consumer.0)(&dependencies, source, shutdown);
+                let consuming = (consumer.run)(&dependencies, source, shutdown);
                 Arc::clone(&monitor).watch_consumer(&name, consuming)
             });
             consumers.push((reader, start));

@@ -198,7 +198,7 @@ fn without_a_marker_the_message_is_parked_dead_stale_or_missing() {
             TracedDelivery { parked: Some(parked), ..at(1) },
             unreadable(),
             Evidence::Missing,
-            "is stored for a retry",
+            "is stored until it is its turn",
         ),
         (
             TracedDelivery { dead: Some(dead(None)), ..at(1) },

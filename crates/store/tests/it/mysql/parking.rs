@@ -40,8 +40,8 @@ async fn due_deliveries_are_found_by_their_index(server: Server) {
         ("parked_select", &["'points-award'", "10"][..], &["idx_due"][..]),
         (
             "parked_look",
-            &["'points-award'", "'points-award'", "10", "'points-award'"],
-            &["idx_due", "idx_gap", "PRIMARY", "idx_gap"],
+            &["'points-award'", "'points-award'", "86400000000", "10"],
+            &["idx_due", "idx_gap", "PRIMARY"],
         ),
     ] {
         let mut plan = explain(&bench, &statements[name].sql, values).await;

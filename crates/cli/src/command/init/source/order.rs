@@ -9,7 +9,7 @@ use consign_config::{Config, DestinationConfig};
 use consign_core::relay::Order;
 use consign_store::SourceTable;
 
-use crate::command::init::mode::{HOLD_BACK_NOTE, order_flags};
+use crate::command::init::mode::{hold_back_note, order_flags};
 
 /// The destination types that always keep the order in which a leader publishes. RocketMQ does so only without a proxy.
 const ORDER_KEEPING_TYPES: [&str; 3] = ["kafka", "rabbitmq", "embedded"];
@@ -61,7 +61,7 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
              fails, is scheduled for later, or is on a broker that is down; to prevent that, {remedy}."
         )
     } else if is_ordered_mode {
-        format!("{guarantee} {HOLD_BACK_NOTE}")
+        format!("{guarantee} {}", hold_back_note(config))
     } else if destinations_keep_order {
         format!(
             "{guarantee} Later events overtake an event that fails or is scheduled for later; to prevent that, {remedy}."
