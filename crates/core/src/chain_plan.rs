@@ -73,7 +73,7 @@ pub struct Limits<'q> {
     pub page: usize,
     /// The limits on the rows of HTTP destinations.
     pub quotas: Option<&'q Quotas>,
-    /// Whether the end of an event wakes its follower, if that belongs to an HTTP destination.
+    /// Whether the end of an event wakes its follower.
     pub wakes_followers: bool,
 }
 
@@ -181,10 +181,10 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
             let behind = group.due.iter().copied().filter(|row| !ready_ids.contains(row.id.as_str()));
             if blocker.held {
                 behind_sending.extend(behind);
-            } else if blocker.dead {
-                postponements.push(WOKEN_DELAY, behind);
+            } else if blocker.dead || limits.wakes_followers {
+                postponements.push_until_woken(behind);
             } else {
-                postponements.push(blocker.delay(), behind);
+                postponements.push_for(blocker.delay(), behind);
             }
         }
 
@@ -213,8 +213,8 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
             page.iter().filter(|row| row.id == row.head).map(|row| row.id.as_str()).collect();
         let (head_in_page, head_elsewhere): (Vec<&Waiting>, Vec<&Waiting>) =
             behind_sending.into_iter().partition(|row| heads.contains(row.head.as_str()));
-        postponements.push(BEHIND_SENDING_DELAY, head_in_page.into_iter());
-        postponements.push(FAR_BEHIND_SENDING_DELAY, head_elsewhere.into_iter());
+        postponements.push_behind_sending(BEHIND_SENDING_DELAY, head_in_page.into_iter());
+        postponements.push_behind_sending(FAR_BEHIND_SENDING_DELAY, head_elsewhere.into_iter());
     }
 
     let woken = postponements.rows.get(&rounded(micros(WOKEN_DELAY))).filter(|_| is_page_full);
@@ -367,13 +367,21 @@ struct Postponements<'q> {
 }
 
 impl Postponements<'_> {
-    /// Adds followers. Those that their predecessor's end will wake need not come back after `delay`.
-    fn push<'a>(&mut self, delay: Duration, rows: impl Iterator<Item = &'a Waiting>) {
+    /// Adds the followers of a running event. A broker confirms within `delay`, but a call can take minutes.
+    fn push_behind_sending<'a>(&mut self, delay: Duration, rows: impl Iterator<Item = &'a Waiting>) {
         let (woken, others): (Vec<_>, Vec<_>) =
             rows.partition(|row| self.limits.wakes_followers && self.limits.has_quota(row));
-        self.awaited_heads.extend(woken.iter().map(|row| row.head.clone()));
-        self.push_for(WOKEN_DELAY, woken.into_iter());
+        self.push_until_woken(woken.into_iter());
         self.push_for(delay, others.into_iter());
+    }
+
+    /// Adds followers that wait until their predecessor has ended.
+    fn push_until_woken<'a>(&mut self, rows: impl Iterator<Item = &'a Waiting>) {
+        let rows: Vec<_> = rows.collect();
+        if self.limits.wakes_followers {
+            self.awaited_heads.extend(rows.iter().map(|row| row.head.clone()));
+        }
+        self.push_for(WOKEN_DELAY, rows.into_iter());
     }
 
     /// Delays are rounded up by at most an eighth, so that one statement can postpone many rows.

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::event::{Event, EventId};
+use crate::event::Event;
 use crate::route::{DestinationName, RouteTable};
 
 /// A row's lane as a table shows it. `@lane_of` in `claim_macros.sql` builds the same text: `f` for a first call or `r`
@@ -82,8 +82,6 @@ pub struct Quotas {
     pub has_backlog: bool,
     /// In ordered mode, the most rows of one aggregate.
     pub chain_rows: usize,
-    /// In ordered mode, events that have ended since the last claim, and may have postponed followers.
-    pub finished: Vec<EventId>,
 }
 
 impl Quotas {

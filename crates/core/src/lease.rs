@@ -36,6 +36,9 @@ pub struct ClaimRequest {
     pub held_bytes: usize,
     /// The limits on the rows of HTTP destinations, if the relay has any.
     pub quotas: Option<Arc<Quotas>>,
+    /// In ordered mode, the events that have ended since the last claim, and may have postponed followers. A store postpones
+    /// followers for long only if the caller reports these.
+    pub finished: Option<Vec<EventId>>,
 }
 
 impl ClaimRequest {
@@ -58,6 +61,7 @@ impl ClaimRequest {
             stalled_types: Vec::new(),
             held_bytes: 0,
             quotas: None,
+            finished: None,
         }
     }
 

@@ -172,7 +172,7 @@ impl Table {
         let quotas = request.quotas.as_deref();
         let mut to_check: Vec<usize> =
             self.watched.extract_if(.., |(at, _)| *at <= now).map(|(_, id)| id).collect();
-        to_check.extend(quotas.iter().flat_map(|quotas| &quotas.finished).map(number));
+        to_check.extend(request.finished.iter().flatten().map(number));
         for id in to_check {
             let first = self.chain(id).next().filter(|first| self.waiting(now, *first).is_only_postponed());
             if let Some(first) = first.filter(|first| self.rows[*first].due_at > now) {

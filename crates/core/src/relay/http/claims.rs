@@ -11,7 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::event::EventId;
 use crate::lanes::{DestinationQuota, Lane, QuotaCheck, Quotas};
 use crate::lease::Claim;
 use crate::ports::Claimed;
@@ -19,7 +18,6 @@ use crate::relay::Relay;
 use crate::relay::policy::Policy;
 use crate::route::DestinationName;
 use crate::safeguard::Safeguard;
-use crate::settle::Settlement;
 use crate::time::{Monotonic, RandomSource};
 
 use super::state::{Gate, HttpPolicy, LaneId, LaneState, TypeState};
@@ -32,9 +30,6 @@ const ROWS_PER_ANSWER: usize = 4;
 const ROWS_READ_MIN: usize = 16;
 /// A query that steps over waiting lanes and finds no backlog is repeated after this, or after thrice its duration.
 const LOOK_INTERVAL_MIN: Duration = Duration::from_millis(100);
-/// The store watches an aggregate for longer than this after it has postponed followers. So another relay needs to hear
-/// only of an older event's end.
-const WATCHED_AGE: Duration = Duration::from_secs(1);
 
 /// What the relay remembers between its claims.
 #[derive(Debug, Default)]
@@ -49,9 +44,6 @@ pub(crate) struct LaneClaims {
     pub(super) has_freed_slot: bool,
     /// The lanes whose rows a leader has passed over since its last rewind.
     passed: BTreeSet<Lane>,
-    /// Until then, the end of any event may concern followers that this relay has postponed.
-    reports_all_until: Monotonic,
-    finished: Vec<EventId>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -328,7 +320,6 @@ impl<D: RandomSource> Relay<D> {
             0 => limit.min(narrow(total.max(ROWS_READ_MIN))),
             rows => narrow(rows).min(self.refill_limit(limit)),
         };
-        quotas.finished = std::mem::take(&mut self.lane_claims.finished);
         self.lane_claims.passed.extend(quotas.except.iter().cloned());
         self.lane_claims.kind = kind;
         self.lane_claims.quotas = Some(Arc::new(quotas));
@@ -341,9 +332,6 @@ impl<D: RandomSource> Relay<D> {
         let claims = &mut self.lane_claims;
         claims.took = now.since(self.claim_limit.began);
         claims.passed.extend(claimed.left.iter().cloned());
-        if claimed.deferred > 0 {
-            claims.reports_all_until = now.plus(2 * WATCHED_AGE);
-        }
         if !claimed.more && (quotas.is_filtered() || claims.kind == ClaimKind::LookBehind) {
             claims.next_look = now.plus(LOOK_INTERVAL_MIN.max(3 * claims.took));
         }
@@ -428,17 +416,5 @@ impl<D: RandomSource> Relay<D> {
             admitted.reverse();
         }
         admitted
-    }
-
-    /// Records that the relay has finished its rows of an aggregate, so that the next claim wakes a postponed follower.
-    pub(crate) fn record_chain_end(&mut self, now: Monotonic, last: &Settlement) {
-        let claims = &mut self.lane_claims;
-        let may_have_followers = !last.is_younger_than(WATCHED_AGE, now, self.settings.lease)
-            || now < claims.reports_all_until
-            || self.routes.selects_types();
-        if claims.quotas.is_some() && may_have_followers && !Safeguard::WakeFollowers.is_disabled_by_test() {
-            claims.finished.push(last.id().clone());
-            self.wake(now);
-        }
     }
 }

@@ -32,6 +32,9 @@ use crate::time::{Monotonic, RandomSource};
 const BLOCKED_DELAY: Duration = Duration::from_secs(30);
 /// Delay for the events behind one that another relay took over.
 const LOST_DELAY: Duration = Duration::from_secs(1);
+/// The store watches an aggregate for longer than this after it has postponed followers. So another relay needs to hear
+/// only of an older event's end.
+const WATCHED_AGE: Duration = Duration::from_secs(1);
 /// The `last_error` of a row that is released with an earlier event of its aggregate.
 pub const BEHIND: &str = "an earlier event of its aggregate is not SENT yet";
 const BEHIND_DEAD: &str = "an earlier event of its aggregate is DEAD";
@@ -61,6 +64,10 @@ pub(crate) struct Chains {
     rows: usize,
     /// The size of all followers in bytes.
     weight: usize,
+    /// The last events of the chains that have ended since the last claim.
+    finished: Vec<EventId>,
+    /// Until then, the end of any event may concern followers that this relay has postponed.
+    reports_all_until: Monotonic,
 }
 
 impl Chains {
@@ -72,7 +79,19 @@ impl Chains {
             stalled: HashSet::new(),
             rows: 0,
             weight: 0,
+            finished: Vec::new(),
+            reports_all_until: Monotonic::default(),
         }
+    }
+
+    /// Returns the events whose followers the next claim must wake, or `None` outside ordered mode.
+    pub(crate) fn take_finished(&mut self) -> Option<Vec<EventId>> {
+        matches!(self.order, Order::PerAggregate { .. }).then(|| std::mem::take(&mut self.finished))
+    }
+
+    /// Records that a claim has postponed followers.
+    pub(crate) fn record_postponement(&mut self, now: Monotonic) {
+        self.reports_all_until = now.plus(2 * WATCHED_AGE);
     }
 
     /// Returns the number of rows that wait behind a head.
@@ -235,6 +254,17 @@ impl<D: RandomSource> Relay<D> {
             self.route_claim(now, claim);
         } else if self.chains.heads.len() < heads {
             self.record_chain_end(now, finished);
+        }
+    }
+
+    /// Records that the relay has finished its rows of an aggregate, so that the next claim wakes a postponed follower.
+    fn record_chain_end(&mut self, now: Monotonic, last: &Settlement) {
+        let may_have_followers = !last.is_younger_than(WATCHED_AGE, now, self.settings.lease)
+            || now < self.chains.reports_all_until
+            || self.routes.selects_types();
+        if may_have_followers && !Safeguard::WakeFollowers.is_disabled_by_test() {
+            self.chains.finished.push(last.id().clone());
+            self.wake(now);
         }
     }
 

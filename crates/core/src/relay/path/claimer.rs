@@ -109,6 +109,7 @@ impl<D: RandomSource> Relay<D> {
         request.stalled_types = self.stalled_types();
         request.held_bytes = self.held_bytes();
         request.quotas = quotas;
+        request.finished = self.chains.take_finished();
         self.claiming = true;
         self.claim_limit.record_request(now, limit);
         self.commands.push_back(Command::Claim(request));
@@ -139,6 +140,9 @@ impl<D: RandomSource> Relay<D> {
         // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
         self.claim_due = if claimed.more && progress > 0 { now } else { now.plus(self.poll) };
         self.record_lanes(now, &claimed);
+        if claimed.deferred > 0 {
+            self.chains.record_postponement(now);
+        }
 
         for settlement in claimed.malformed {
             let settlement = self.postpone_if_systemic(now, settlement);

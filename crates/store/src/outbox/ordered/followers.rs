@@ -12,8 +12,8 @@
 //! The followers of a dead letter are postponed for an hour. The scan reads only statuses, so it does not matter which
 //! program ends the dead letter.
 //!
-//! A relay with HTTP destinations postpones their followers for an hour, whatever they wait for, and so writes each only
-//! once. When an event has ended, the relay's next claim wakes only the aggregate's next row, and a chain passes through
+//! If the row of an event outlasts its end, followers are postponed for an hour whatever they wait for, and so each is written
+//! only once. When an event has ended, the relay's next claim wakes only the aggregate's next row, and a chain passes through
 //! the marked rows behind it. The scan then wakes only such a first row too, and is needed only after a crash or plain SQL.
 //!
 //! A claim postpones only due events, so waking a follower never cuts short its own schedule, a backoff or a pause.
