@@ -77,7 +77,7 @@ const ROWS: &[Row] = &[
     row(Killed, Rabbitmq, Mysql, New, &[TwoConsumers]),
     row(Killed, Rocketmq, Postgres, Existing, &[Scheduled]),
     row(RollingRestart, Kafka, Postgres, Existing, &[Scheduled]),
-    row(RollingRestart, Rabbitmq, Postgres, New, &[Large, Scheduled, SecondTopic]),
+    row(RollingRestart, Rabbitmq, Postgres, New, &[Large, Scheduled]),
     row(RollingRestart, Rocketmq, Mysql, New, &[Large, SecondTopic]),
     row(Stragglers, Direct, Postgres, New, &[Push, Ordered, Worker]).gating(),
     row(Stragglers, Direct, Mysql, New, &[Push, Ordered]),

@@ -60,7 +60,9 @@ async fn reprocess_a_failing_message(browser: &Browser, deployment: &Deployment)
     browser.press("T-1").await;
     browser.click("[value=reprocess]").await;
     browser.shows("Reprocess 1 message?").await;
-    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 0);
+    // A dead letter keeps its place in its aggregate with a parked row.
+    let waiting = "SELECT COUNT(*) FROM consign_parked_delivery WHERE reason <> 'DEAD'";
+    assert_eq!(deployment.number(waiting).await, 0);
 
     browser.click("[value=reprocess]").await;
 
