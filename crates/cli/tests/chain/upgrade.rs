@@ -244,7 +244,7 @@ since7!(format9_since7 = 9 full);
 since7!(format10_since7 = 10 ci);
 
 mod format9_default_order {
-    on_databases!(9, None, in_flight: ci without_a_mode_the_relay_does_not_start);
+    on_databases!(9, None, in_flight: ci without_a_mode_the_relay_does_not_start_and_the_commands_work);
 }
 
 since8!(format8_since8 = 8 ci);

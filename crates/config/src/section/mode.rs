@@ -26,9 +26,10 @@ pub struct Mode {
 }
 
 impl Mode {
-    /// Returns the value of `relay.mode` that selects this mode.
+    /// Returns the value of `relay.mode` that selects this mode, unless it is undecided.
     pub fn word(self) -> Option<&'static str> {
-        MODES.iter().find(|(_, choice)| *choice == self.choice).map(|(word, _)| *word)
+        let (word, _) = MODES.iter().find(|(_, choice)| *choice == self.choice)?;
+        (self.origin != ModeOrigin::Undecided).then_some(word)
     }
 
     /// Gives each destination its own order, if the mode does. `third_parties` get calls, and no pushes.
@@ -62,13 +63,14 @@ pub fn read_mode(
             outboxes.iter().map(|outbox| TableKind::of(outbox.append_only.as_ref(), is_sqlite)).collect();
         let mode = default_mode(&receivers(raw), &tables);
         if mode.choice == ModeChoice::Ordered && tables.contains(&TableKind::OtherSource) {
-            checker.reject(
-                "relay.mode",
-                "required, because only ordered mode keeps the order for these receivers, and a source table lacks the \
-                 columns aggregate_id and sequence for it: map those columns, or set this to \"exclusive\" or \"competing\"",
-            );
+            DefaultMode {
+                choice: ModeChoice::Competing,
+                origin: ModeOrigin::Undecided,
+                has_separate_orders: false,
+            }
+        } else {
+            mode
         }
-        mode
     };
     if choice == ModeChoice::Ordered {
         reject_unordered_pushes(checker, raw);

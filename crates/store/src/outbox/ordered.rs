@@ -181,7 +181,8 @@ impl<D: Backend> OrderedOutbox<D> {
         let statements = self.statements().await?;
         let has_large_rows = self.shared.has_large_rows.load(Ordering::Relaxed);
         let watch = Arc::clone(&self.shared.watch);
-        let to_check = request.finished.as_ref().filter(|_| statements.wakes_at_end && leader_token.is_none());
+        let to_check =
+            request.finished.as_ref().filter(|_| statements.wakes_at_end && leader_token.is_none());
         let to_check = to_check.map(|finished| watch.take_due(finished)).unwrap_or_default();
         let may_be_idle = to_check.is_empty();
         let claiming = claim::OrderedClaim {

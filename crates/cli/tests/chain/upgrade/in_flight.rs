@@ -38,13 +38,14 @@ pub async fn the_leases_of_the_old_relay_last_until_they_expire(upgrade: Upgrade
 }
 
 /// The scenario has pushes, and a source table that cannot be ordered.
-pub async fn without_a_mode_the_relay_does_not_start(upgrade: Upgrade) {
+pub async fn without_a_mode_the_relay_does_not_start_and_the_commands_work(upgrade: Upgrade) {
     let deployment = &upgrade.deployment;
     let published = publishes(&upgrade).await;
     deployment.replace_in_config(COMPETING, "");
 
-    run_command(&["run"], &deployment.config).assert_stderr(2, &["relay.mode: required"]);
+    run_command(&["run"], &deployment.config).assert_stderr(1, &["without a stated mode"]);
 
+    run_command(&["dead", "list"], &deployment.config).assert_success();
     assert_eq!(publishes(&upgrade).await, published);
 }
 

@@ -18,6 +18,9 @@ pub enum ModeOrigin {
     Default,
     /// The default for calls to third parties alone. Without its index, the relay runs in competing mode.
     DefaultForCalls,
+    /// The receivers need ordered mode, and a source table lacks the columns for it. No relay starts, but the operators'
+    /// commands work.
+    Undecided,
 }
 
 /// A place to which an outbox's events go, by what it needs to get them in order.
@@ -73,7 +76,7 @@ impl ModeOrigin {
     /// good, and nobody could then end the wait by fixing its cause.
     pub const fn dead_head(self) -> DeadHead {
         match self {
-            Self::Stated | Self::Default => DeadHead::Block,
+            Self::Stated | Self::Default | Self::Undecided => DeadHead::Block,
             Self::DefaultForCalls => DeadHead::Skip,
         }
     }

@@ -126,6 +126,16 @@ impl RelayOptions {
         mapping: &OutboxMapping,
     ) -> Result<Option<Finding>, StoreError> {
         let needed = match (&self.mode, self.mode_origin) {
+            (_, ModeOrigin::Undecided) => {
+                return Ok(Some(Finding::error(
+                    "mode-undecided",
+                    "relay.mode",
+                    "the relay does not start without a stated mode, because only ordered mode keeps the order for these \
+                     receivers, and a source table lacks the columns for it",
+                    "map the source table's columns aggregate_id and sequence, or set mode in [relay] to \"exclusive\" or \
+                     \"competing\"",
+                )));
+            }
             (RelayMode::Exclusive, _) => NeededIndex::Order,
             (RelayMode::Ordered, ModeOrigin::Default) => NeededIndex::Aggregate,
             (RelayMode::Ordered, ModeOrigin::DefaultForCalls) => NeededIndex::AggregateForCalls,

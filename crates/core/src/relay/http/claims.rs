@@ -297,7 +297,7 @@ impl<D: RandomSource> Relay<D> {
             }
             None => ClaimKind::Ordinary,
         };
-        let (mut quotas, refill_rows) = dedicated.unwrap_or_else(|| self.quotas(now, kind));
+        let (quotas, refill_rows) = dedicated.unwrap_or_else(|| self.quotas(now, kind));
         if refill_rows == 0 && (!is_due || quotas.is_filtered() && now < next_look) {
             self.claim_due = if is_due { next_look } else { self.claim_due };
             return None;

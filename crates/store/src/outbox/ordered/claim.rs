@@ -107,7 +107,8 @@ impl OrderedClaim {
 
         // Without locks, read a page of due rows and the chains of their aggregates, and choose the rows.
         let quotas = request.quotas.as_deref();
-        let wakes_followers = request.finished.is_some() && self.statements.wakes_at_end && self.leader_token.is_none();
+        let wakes_followers =
+            request.finished.is_some() && self.statements.wakes_at_end && self.leader_token.is_none();
         let mut limits = Limits { quotas, wakes_followers, ..Limits::new(request.limit, request.bytes_max) };
         self.wake_first_followers(session).await?;
         if self.has_large_rows {
