@@ -142,24 +142,13 @@ where
         lease: Option<Duration>,
         table: Option<&Outbox>,
     ) -> Totals {
-        // The table must tell the same receivers apart as the engine.
-        let share_routes =
-            |routes: &RouteTable| table.iter().for_each(|it| it.set_receivers(Receivers::of(routes)));
-        share_routes(&self.routes);
-
         let mut paused = tokio::select! {
             biased;
             first = pauses.recv() => first.unwrap_or_default(),
             () = shutdown.requested() => return Totals::default(),
         };
 
-        let mut relay = Relay::new(self.settings.clone(), self.routes.clone(), SystemDraw, self.clock.now());
-        if self.store.suits_large_batches() {
-            relay.allow_large_batches();
-        }
-        if let Some(lease) = lease {
-            yield_to_wider_reach(&mut relay, lease);
-        }
+        let mut relay = self.new_engine(lease);
         relay.set_paused(self.clock.now(), &paused.destinations, paused.delay);
 
         // Database operations, and one readiness watch per destination.
@@ -176,8 +165,15 @@ where
         // The engine's state as last passed to the store and to each destination, which are told only of changes.
         let mut standing_by = false;
         let mut open_circuits = vec![false; self.destinations.len()];
+        let mut shared_routes = Arc::default();
 
         loop {
+            // The table must tell the same receivers apart as the engine.
+            if let Some(table) = table.filter(|_| !Arc::ptr_eq(&shared_routes, relay.routes())) {
+                shared_routes = Arc::clone(relay.routes());
+                table.set_receivers(Receivers::of(&shared_routes));
+            }
+
             while let Some(command) = relay.next_command() {
                 match command {
                     Command::Claim(_)
@@ -241,7 +237,6 @@ where
                     relay.handle(self.clock.now(), Input::Wakeup);
                 }
                 Changes { settings, routes } = self.reload.taken() => {
-                    share_routes(&routes);
                     self.routes.clone_from(&routes);
                     relay.handle(self.clock.now(), Input::Reconfigure(Box::new(settings), routes));
                 }
@@ -252,6 +247,17 @@ where
                 () = self.clock.sleep_until(timer) => relay.handle(self.clock.now(), Input::Timer),
             }
         }
+    }
+
+    fn new_engine(&self, lease: Option<Duration>) -> Relay<SystemDraw> {
+        let mut relay = Relay::new(self.settings.clone(), self.routes.clone(), SystemDraw, self.clock.now());
+        if self.store.suits_large_batches() {
+            relay.allow_large_batches();
+        }
+        if let Some(lease) = lease {
+            yield_to_wider_reach(&mut relay, lease);
+        }
+        relay
     }
 
     /// Passes outcomes to the engine. Returns the future outcomes of the pushes that have timed out, and whose

@@ -388,7 +388,6 @@ impl<DB: Supported> Consign<DB> {
     pub async fn start(self) -> Result<Running<DB>, StartError> {
         let options = self.relay_options();
         self.check_settings(&options)?;
-        #[cfg(feature = "http")]
         let mode = self.choose_mode();
         let Self { pool, name, tables, broker, declares, subscriptions, consumers, filter, .. } = self;
         let clock = ProcessClock::start();
@@ -431,7 +430,12 @@ impl<DB: Supported> Consign<DB> {
         let names = subscriptions.iter().map(|(name, _)| name.clone()).collect();
         relay.unapplied = Some(Arc::new(UnappliedEvents::of_any_outbox(relay.home.clone(), names)));
         #[cfg(feature = "http")]
-        let relay = providers::add_to_relay(&self.providers, relay, mode, clock).await?;
+        providers::add_to_relay(&self.providers, &mut relay, clock).await?;
+        if mode.has_separate_orders {
+            let third_parties = relay.destinations.iter().filter(|(_, it)| it.is_http());
+            relay.routes =
+                relay.routes.with_separate_orders(third_parties.map(|(name, _)| name.clone()).collect());
+        }
         let wakeup = relay.wakeup.clone();
 
         let metrics = Arc::new(Registry::default());

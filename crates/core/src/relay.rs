@@ -63,6 +63,7 @@ use http::claims::LaneClaims;
 use log_limiter::LogLimiter;
 use order::chains::Chains;
 use order::rewind::Rewind;
+use order::unbound::UnboundTypes;
 use path::renewer::Renewer;
 use path::sizing::{ClaimLimit, Load, Sizes, Sizing};
 use policy::Policy;
@@ -149,6 +150,8 @@ pub struct Relay<D> {
     chains: Chains,
     /// The progress towards making a leader read its table from the first row again.
     rewind: Rewind,
+    /// The event types that nothing subscribes to.
+    unbound: UnboundTypes,
     /// A broker's row whose lease expired twice. It is published only while no other row of a broker is held.
     alone: Option<(Claim, Route)>,
     /// The publish of the `alone` row. Nothing is claimed while it is in flight.
@@ -228,6 +231,7 @@ impl<D: RandomSource> Relay<D> {
             destinations,
             chains,
             rewind: Rewind::default(),
+            unbound: UnboundTypes::default(),
             alone: None,
             alone_publish: None,
             suspect_settled_with: None,
@@ -302,10 +306,11 @@ impl<D: RandomSource> Relay<D> {
     }
 
     fn merge_shared_failures(&mut self, now: Monotonic, known: Vec<SystemicFailure>) {
-        // The table of systemic failures also carries the entries by which relays arrange a handover.
+        // The table of systemic failures also carries the entries by which relays arrange a handover, and the unbound types.
         let (entries, failures): (Vec<_>, _) = known.into_iter().partition(SystemicFailure::is_handover);
         self.handover.read(now, &self.routes, &entries);
         self.compare_reach(now, &entries);
+        self.unbound.merge(now, &entries);
 
         for route in self.route_circuits.merge(now, failures) {
             self.resume_route(route);
@@ -413,6 +418,7 @@ impl<D: RandomSource> Relay<D> {
             destination.policy.expire(now);
         }
 
+        self.set_unbound_types_aside(now);
         self.abandon_drain(now);
         self.start_publishes(now);
         self.rewind(now);
@@ -440,6 +446,7 @@ impl<D: RandomSource> Relay<D> {
         {
             notes.extend(self.handover_entries(now));
             notes.extend(self.reach_entries(now));
+            notes.extend(self.unbound.take_notes(now));
             self.commands.push_back(Command::ShareTrouble(notes));
         }
     }

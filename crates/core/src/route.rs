@@ -93,6 +93,8 @@ pub struct RouteTable {
     optional_subscribers: Vec<String>,
     /// Set if each destination has its own order. Lists those at which a dead letter holds back nothing.
     separate_orders: Option<Vec<DestinationName>>,
+    /// The event types without a subscriber, each of which has its own order.
+    set_aside: Vec<String>,
 }
 
 /// The destination of an event, as far as ordered mode distinguishes it. Only events with the same one wait for each other.
@@ -104,6 +106,11 @@ impl ReceiverId {
     /// event without a route, or if all destinations share one order.
     pub const fn number(self) -> i32 {
         self.0
+    }
+
+    /// Returns the receiver of the event type with this index among those that are set aside.
+    pub fn of_set_aside(index: usize) -> Self {
+        Self(i32::MAX - i32::try_from(index).unwrap_or_default())
     }
 
     pub(crate) const fn waits_for_dead_letters(self) -> bool {
@@ -228,6 +235,15 @@ impl RouteTable {
         self.separate_orders.is_some()
     }
 
+    /// Returns the event types that keep only their own order, because nothing subscribes to them.
+    pub fn set_aside_types(&self) -> &[String] {
+        &self.set_aside
+    }
+
+    pub(crate) fn set_types_aside(&mut self, types: Vec<String>) {
+        self.set_aside = types;
+    }
+
     /// Returns the receiver that a destination is.
     pub fn receiver(&self, destination: &DestinationName) -> ReceiverId {
         let place = self.names.iter().zip(1..).find(|(name, _)| *name == destination);
@@ -241,6 +257,9 @@ impl RouteTable {
     }
 
     pub(crate) fn receiver_of(&self, event: &Event) -> ReceiverId {
+        if let Some(index) = self.set_aside.iter().position(|it| *it == event.event_type) {
+            return ReceiverId::of_set_aside(index);
+        }
         let destination = || self.destination_of(event.destination.as_deref(), &event.event_type);
         self.has_separate_orders().then(destination).flatten().map(|it| self.receiver(it)).unwrap_or_default()
     }

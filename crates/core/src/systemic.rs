@@ -19,6 +19,11 @@ pub const SPACE_IN_ROUTE_KEY: &str = "\u{a0}";
 /// cannot displace failures in a query with a LIMIT.
 pub(crate) const HANDOVER_MARK: char = '~';
 
+/// The start of the scope of an event type that nothing subscribes to (`relay/order/unbound.rs`).
+const UNBOUND: &str = "~unbound type ";
+/// How long such a type holds back the other types of its aggregates.
+pub(crate) const SET_ASIDE_AFTER: Duration = Duration::from_mins(1);
+
 /// One process's observation about a scope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SystemicFailureNote {
@@ -71,7 +76,20 @@ impl SystemicFailure {
     /// Returns true if the failure is unresolved: nothing has succeeded in the scope since it began. For the state
     /// of the circuit breaker, see [`Self::paused`].
     pub fn is_open(&self) -> bool {
-        !self.is_handover() && self.succeeded.is_none_or(|ago| ago > self.since)
+        !self.is_handover() && !self.has_succeeded()
+    }
+
+    pub(crate) fn has_succeeded(&self) -> bool {
+        self.succeeded.is_some_and(|ago| ago <= self.since)
+    }
+
+    /// Returns the event type if this entry says that the relays have set one aside, because nothing subscribes to it.
+    pub fn set_aside_type(&self) -> Option<&str> {
+        self.unbound_type().filter(|_| !self.has_succeeded() && self.since >= SET_ASIDE_AFTER)
+    }
+
+    pub(crate) fn unbound_type(&self) -> Option<&str> {
+        self.scope.strip_prefix(UNBOUND)
     }
 
     pub(crate) fn is_handover(&self) -> bool {
@@ -104,4 +122,8 @@ impl SystemicFailureNote {
 /// Removes NUL characters and truncates the text, so that every database stores the scope unchanged.
 pub fn scope(text: &str) -> String {
     text.chars().filter(|character| *character != '\0').take(SCOPE_CHARS_MAX).collect()
+}
+
+pub(crate) fn unbound_scope(event_type: &str) -> String {
+    scope(&format!("{UNBOUND}{event_type}"))
 }

@@ -17,7 +17,8 @@ async fn without_index(database: Database) -> Deployment {
     deployment
 }
 
-async fn assert_refused_until_migrated(database: Database, code: &str) {
+async fn assert_refused_until_migrated(database: Database) {
+    let code = "outbox-order-index";
     let deployment = without_index(database).await;
     let config = &deployment.config;
 
@@ -30,14 +31,14 @@ async fn assert_refused_until_migrated(database: Database, code: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_default_on_sqlite_needs_its_index_and_then_keeps_the_order() {
-    assert_refused_until_migrated(Database::Sqlite, "outbox-order-index").await;
+    assert_refused_until_migrated(Database::Sqlite).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and PostgreSQL"]
 async fn the_default_on_a_server_needs_its_index_and_then_keeps_the_order() {
     for database in [Database::MySql, Database::Postgres] {
-        assert_refused_until_migrated(database, "outbox-exclusive-order").await;
+        assert_refused_until_migrated(database).await;
     }
 }
 
@@ -65,7 +66,7 @@ async fn the_classic_tables_run_unmigrated_with_a_stated_mode() {
     let refusal = ["`consign migrate` cannot change that", "\"ordered\"", "\"competing\""];
     run_command(&UNTIL_IDLE, &deployment.config).assert_stderr(1, &refusal);
     deployment.replace_in_config("relay.mode = 'exclusive'\n", "");
-    run_command(&UNTIL_IDLE, &deployment.config).assert_stderr(1, &refusal);
+    run_command(&UNTIL_IDLE, &deployment.config).assert_stderr(1, &["`consign migrate`", "\"competing\""]);
 
     for (mode, sent) in [("competing", 1), ("ordered", 2)] {
         write_config(&deployment, mode);
@@ -91,12 +92,12 @@ async fn a_dead_letter_of_competing_mode_blocks_nothing_in_the_default_mode() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and PostgreSQL"]
-async fn each_default_shares_a_backlog_with_a_competing_relay_and_leaves_nothing_behind() {
+async fn each_mode_shares_a_backlog_with_a_competing_relay_and_leaves_nothing_behind() {
     const EVENTS: u32 = 300;
     let cases = [
         (Database::MySql, &[][..]),
         (Database::Postgres, &[]),
-        (Database::Postgres, &[("CONSIGN__RELAY__MODE", "ordered")]),
+        (Database::Postgres, &[("CONSIGN__RELAY__MODE", "exclusive")]),
     ];
     for (database, mode) in cases {
         let deployment = without_index(database).await;

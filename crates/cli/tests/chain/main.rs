@@ -19,6 +19,7 @@ mod append_only;
 #[cfg(feature = "aws")]
 mod aws;
 mod bindings;
+mod broker_order;
 mod brokers;
 mod browser;
 mod clock;

@@ -100,7 +100,7 @@ fn reject_unordered_pushes(checker: &mut Checker<'_>, raw: &Raw) {
 fn receivers(raw: &Raw) -> Vec<Receiver> {
     let handlers = raw.consumer.iter().filter(|consumer| consumer.push_to.is_some());
     let mut receivers: Vec<_> = handlers
-        .map(|it| if it.ordered == Some(false) { Receiver::Unordered } else { Receiver::Handler })
+        .map(|it| if it.ordered == Some(false) { Receiver::UnorderedHandler } else { Receiver::Handler })
         .collect();
 
     for (name, destination) in &raw.destination {

@@ -46,13 +46,13 @@ fn the_receivers_decide_the_mode() {
     let queue = format!("{unrouted}queue = [{{ name = 'q' }}]\n{app}source = 'a'\nqueue = 'q'\n");
 
     for (parts, expected) in [
-        (&[SERVER, &broker][..], "exclusive"),
-        (&[SERVER, &broker, &routed("d", CLASSIC)], "exclusive"),
+        (&[SERVER, &broker][..], "ordered for each"),
+        (&[SERVER, &broker, &routed("d", CLASSIC)], "ordered for each"),
         (&[SERVER, &unrouted, &calls], "ordered for each"),
         (&[SERVER, &app], "ordered"),
         (&[SERVER, &queue], "ordered"),
-        (&[SERVER, &routed("d", FIFO)], "ordered"),
-        (&[FILE, &broker], "ordered"),
+        (&[SERVER, &routed("d", FIFO)], "ordered for each"),
+        (&[FILE, &broker], "ordered for each"),
         (&[SERVER], "competing"),
         (&[SERVER, &calls], "ordered past dead letters"),
         (&[SERVER, "relay.on_dead = 'block'\n", &calls], "ordered"),
@@ -62,7 +62,7 @@ fn the_receivers_decide_the_mode() {
         (&[SERVER, &broker, &app], "ordered for each"),
         (&[SERVER, &calls, &app], "ordered for each"),
         (&[SERVER, &app, &handler("mail")], "ordered for each"),
-        (&[SERVER, &broker, &proxy], "exclusive"),
+        (&[SERVER, &broker, &proxy], "ordered for each"),
         (&[FILE, &broker, &calls], "ordered for each"),
         (&[SERVER, "relay.mode = 'competing'\n", &broker], "competing"),
         (&[SERVER, "relay.mode = 'exclusive'\n", &broker, &app], "exclusive"),
@@ -75,9 +75,11 @@ fn the_receivers_decide_the_mode() {
 #[cfg(feature = "aws")]
 #[test]
 fn only_a_fifo_queue_of_sqs_gets_ordered_mode() {
-    for (queue, key, expected) in
-        [("t", "t", "competing"), ("t.fifo", "t.fifo", "ordered"), ("t.fifo", "{aggregate_type}", "ordered")]
-    {
+    for (queue, key, expected) in [
+        ("t", "t", "competing"),
+        ("t.fifo", "t.fifo", "ordered for each"),
+        ("t.fifo", "{aggregate_type}", "ordered for each"),
+    ] {
         let keys =
             format!("type = 'sqs'\nurl = 'sqs://us-east-1/123456789012'\nqueue = [{{ name = '{queue}' }}]");
         let destination = routed("a", &keys).replace("key = 't'", &format!("key = '{key}'"));

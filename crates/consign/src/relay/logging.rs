@@ -22,6 +22,7 @@ pub(super) fn log_report(outbox: &str, report: &Report) {
                  Other events of this type are not logged for a minute"
             );
         }
+        Report::SetAside(event_type) => log_set_aside(outbox, event_type),
         Report::Unroutable(id, destination, why) => {
             tracing::error!(
                 outbox,
@@ -110,6 +111,15 @@ pub(super) fn log_report(outbox: &str, report: &Report) {
             tracing::warn!(outbox, unit = what, %error, "database operation failed; retrying");
         }
     }
+}
+
+fn log_set_aside(outbox: &str, event_type: &str) {
+    tracing::warn!(
+        outbox,
+        event_type,
+        "events of this type have been unroutable for a minute, so later events of other types no longer wait for them. Add \
+         their binding or topic, or give their route `subscribers = \"optional\"`"
+    );
 }
 
 fn log_calls(

@@ -122,10 +122,9 @@ pub(super) fn check(providers: &[HttpDestination], broker_name: Option<&str>) ->
 /// Adds the destinations to `relay`. Their routes come before the broker's, which matches every event.
 pub(super) async fn add_to_relay(
     providers: &[HttpDestination],
-    mut relay: RelaySpec,
-    mode: super::assembly::DefaultMode,
+    relay: &mut RelaySpec,
     clock: ProcessClock,
-) -> Result<RelaySpec, StartError> {
+) -> Result<(), StartError> {
     let mut rules = Vec::new();
     for provider in providers {
         let client = Provider::new(provider.name.clone(), provider.options.clone()).await;
@@ -137,11 +136,7 @@ pub(super) async fn add_to_relay(
     rules.extend_from_slice(relay.routes.rules());
     relay.routes = RouteTable::new(rules, relay.destinations.keys().cloned().collect());
     for provider in providers {
-        relay.routes = relay.routes.with_limits(provider.name.clone(), provider.options.limits);
+        relay.routes = relay.routes.clone().with_limits(provider.name.clone(), provider.options.limits);
     }
-    if mode.has_separate_orders {
-        relay.routes =
-            relay.routes.with_separate_orders(providers.iter().map(|it| it.name.clone()).collect());
-    }
-    Ok(relay)
+    Ok(())
 }

@@ -12,6 +12,8 @@ pub enum Report {
     NoRoute(EventId, String),
     /// A message was unroutable. Reported once a minute for each destination and event type.
     Unroutable(EventId, DestinationName, String),
+    /// This event type has been unroutable for a minute, and no longer holds back other types.
+    SetAside(String),
     /// A row was marked DEAD.
     Dead(EventId, String),
     /// A destination did not accept an event, and the event may be the cause. It is retried, and becomes a dead letter if it

@@ -186,10 +186,14 @@ pub struct Harness {
 
 impl Harness {
     pub fn disconnected(settings: RelaySettings, destinations: &[&str]) -> Self {
+        Self::disconnected_with(settings, routes(destinations))
+    }
+
+    fn disconnected_with(settings: RelaySettings, routes: RouteTable) -> Self {
         // Not at zero, so that leases that end in the past do not saturate.
         let now = Monotonic::new(seconds(1000));
         let mut harness = Self {
-            relay: Relay::new(settings, routes(destinations), Seeded::new(7), now),
+            relay: Relay::new(settings, routes, Seeded::new(7), now),
             now,
             claims: VecDeque::new(),
             in_flight: Vec::new(),
@@ -206,9 +210,13 @@ impl Harness {
     }
 
     pub fn new(settings: RelaySettings, destinations: &[&str]) -> Self {
-        let mut harness = Self::disconnected(settings, destinations);
-        for name in destinations {
-            harness.accepting(name);
+        Self::with_routes(settings, &routes(destinations))
+    }
+
+    pub fn with_routes(settings: RelaySettings, routes: &RouteTable) -> Self {
+        let mut harness = Self::disconnected_with(settings, routes.clone());
+        for name in routes.destinations() {
+            harness.accepting(name.as_str());
         }
         harness.reports.clear();
         harness.alone();

@@ -23,4 +23,5 @@ mod settling;
 mod sizing;
 mod sweeping;
 mod system;
+mod unbound_types;
 mod unknown_outcomes;

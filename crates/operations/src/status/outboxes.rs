@@ -320,6 +320,15 @@ async fn read_one(
                     order.free
                 ));
             }
+            let set_aside = table.set_aside_types().await;
+            for event_type in
+                notes.unless_failed(&format!("{subject}: the types without a subscriber"), set_aside)
+            {
+                notes.warn(format!(
+                    "{subject}: events of type {event_type:?} have been unroutable for over a minute, so later events of other \
+                     types no longer wait for them; add their binding or topic, or give their route `subscribers = \"optional\"`"
+                ));
+            }
             let blockers = find_blockers(&table, outbox.append_only.as_ref()).await;
             let blockers =
                 notes.unless_failed(&format!("{subject}: the events that hold back others"), blockers);

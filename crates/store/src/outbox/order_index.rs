@@ -132,8 +132,11 @@ impl OrderIndex {
     }
 }
 
-/// Returns whether the table has the order index, or a migration can add it.
-pub async fn supports_order_index(database: &Database, mapping: OutboxMapping) -> Result<bool, StoreError> {
+/// Returns whether the table has the index on aggregates, or a migration can add it.
+pub async fn supports_aggregate_index(
+    database: &Database,
+    mapping: OutboxMapping,
+) -> Result<bool, StoreError> {
     database.read(move |session| async move { is_supported(session, &mapping).await }.boxed()).await
 }
 
@@ -141,7 +144,7 @@ async fn is_supported(session: &mut Session<'_>, mapping: &OutboxMapping) -> Res
     let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
         return Ok(false);
     };
-    Ok(OrderIndex::read(session, mapping, &shape).await? != OrderIndex::Unsupported)
+    Ok(index_flag(&shape).is_some() && !catalog::is_view(session, mapping.table()).await?)
 }
 
 /// Returns a finding if the outbox lacks the index. A missing table or column is left to the other checks.
@@ -169,7 +172,7 @@ async fn missing_index(
     }
 
     let table = mapping.table();
-    let can_migrate = index_flag(&shape).is_some() && !catalog::is_view(session, table).await?;
+    let can_migrate = is_supported(session, mapping).await?;
     if needed == NeededIndex::AggregateForCalls {
         let migration = "run `consign migrate`, which builds the index, and restart the relays; or ";
         let text = format!("{table} lacks the index on aggregates, so its HTTP calls are made in any order");

@@ -3,7 +3,7 @@
 use consign_core::finding::Severity;
 use consign_core::ports::{OutboxStore, StoreError};
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping, Statuses};
-use consign_store::outbox::order_index::{exclusive_order_finding, supports_order_index};
+use consign_store::outbox::order_index::exclusive_order_finding;
 use consign_store::{Outbox, PayloadColumn, Rebuilds, Schema};
 
 use crate::mysql::server::{claim, ids, request};
@@ -60,7 +60,6 @@ async fn the_earlier_definition_counts_and_the_suggested_statement_replaces_it(p
     let (site, outbox) = new_exclusive_outbox(place).await;
     site.run("ALTER TABLE outbox_event DROP KEY idx_order, ADD KEY idx_order (status, sequence)").await;
 
-    assert!(supports_order_index(&site.database().await, OutboxMapping::default()).await.unwrap());
     let fix = assert_reported(&outbox, "lacks available_at").await;
     site.run(&fix[fix.find("ALTER TABLE").unwrap()..]).await;
 

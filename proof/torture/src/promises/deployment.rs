@@ -30,6 +30,9 @@ use crate::fleet::{Fleet, Host, Mode, Paths, Role};
 use crate::load::{EVENT_TYPE, Load, SECOND_EVENT_TYPE, SECOND_ID_PREFIX, SecondType, Shape};
 use crate::stage::{self, LEADER, TABLES};
 
+const OWNER_OF_FIRST_PARTITION: &str =
+    "SELECT relay FROM consign_partition WHERE partition_count > 0 AND partition_number = 0";
+
 /// The time limit for any progress. A takeover may wait for a silent connection (30 s) and for two leader leases.
 pub const PROGRESS_LIMIT: Duration = Duration::from_secs(90);
 pub const SCHEDULED_ROWS: u64 = 5000;
@@ -135,8 +138,7 @@ impl Deployment {
             second_route(row, &destination, &endpoint) + &written + &destination.push_config(&endpoint_url);
         // A leader keeps the order for the broker but not for the pushes, and an earlier release has another default.
         let is_unordered_queue = row.pushes_from_queue() && !row.has(Extra::Ordered);
-        let needs_mode =
-            (is_unordered_queue || row.has(Extra::EarlierStandby)) && !config.contains("[relay]");
+        let needs_mode = (is_unordered_queue || row.earlier_relay().is_some()) && !config.contains("[relay]");
         let config = config + if needs_mode { "[relay]\nmode = \"exclusive\"\n" } else { "" };
         std::fs::write(&paths.relay_config, &config)?;
         stage::run(programs[0], &["migrate"], &paths.relay_config).await?;
@@ -232,9 +234,10 @@ impl Deployment {
         Ok(())
     }
 
-    /// Waits until one of the relays leads, and returns its slot.
+    /// Waits until one of the relays leads, and returns its slot. In ordered mode, that is the owner of the first partition.
     pub async fn leader(&self) -> Result<usize> {
-        let query = format!("{LEADER} AND relay IS NOT NULL");
+        let owner = if self.row.has_leader() { LEADER } else { OWNER_OF_FIRST_PARTITION };
+        let query = format!("{owner} AND relay IS NOT NULL");
         let find = async || self.fleet.slot_of(self.database.column(&query).await.ok()?.first()?);
         poll(PROGRESS_LIMIT, POLL_INTERVAL, find).await.context("no relay leads")
     }
@@ -324,14 +327,15 @@ fn adapt_init_config(row: Row, config: &Path) -> Result<()> {
 }
 
 fn shape(row: Row) -> Shape {
-    let second_type = if row.fault == Fault::HandlerOutage && row.has(Extra::Ordered) {
-        // An ordered consumer must hold back the whole aggregate of a failed push, so no healthy event would be left.
-        SecondType::OwnAggregates
-    } else if row.has_second_route() || row.shares_receiver() {
-        SecondType::SharedAggregates
-    } else {
-        SecondType::Absent
-    };
+    let second_type =
+        if row.fault == Fault::HandlerOutage && row.has(Extra::Ordered) || row.holds_back_second_topic() {
+            // A failed event must hold back its whole aggregate at its receiver, so no healthy event would be left.
+            SecondType::OwnAggregates
+        } else if row.has_second_route() || row.shares_receiver() {
+            SecondType::SharedAggregates
+        } else {
+            SecondType::Absent
+        };
 
     let aggregates_per_writer = if row.fault.is_brief_kafka_error() {
         // A brief error can reorder only events that follow each other closely.

@@ -58,7 +58,7 @@ pub async fn inject(deployment: &mut Deployment) -> Result<()> {
     if fault != Fault::LongHandlers {
         deployment.start_relay().await?;
     }
-    if fault.delays_topic() && deployment.row.has_leader() {
+    if fault.delays_topic() {
         // The first election must not count as a wait of the healthy events.
         deployment.leader().await?;
     }
@@ -292,7 +292,7 @@ async fn cut_off_leader(deployment: &mut Deployment) -> Result<()> {
 }
 
 async fn freeze_leader(deployment: &mut Deployment) -> Result<()> {
-    // Only for large payloads in consign's own table does a leader lock rows before it publishes them.
+    // The leader of a source table locks no rows before it publishes them.
     let leader = if deployment.row.table == Table::New && deployment.row.has(Extra::Large) {
         freeze_with_row_locks(deployment).await?
     } else {

@@ -115,7 +115,7 @@ pub enum Fault {
     DatabaseSilences,
     /// The topic or the binding is created after the first events.
     MissingTopic,
-    /// The same, but so late that the rows lose their place if the broker confirms other events.
+    /// The same, but so late that a leader's rows lose their place if the broker confirms other events.
     LongMissingTopic,
     /// Kafka answers `NOT_ENOUGH_REPLICAS` for about half a second, several times.
     TooFewReplicas,
@@ -240,14 +240,19 @@ impl Row {
         self.ends_at_endpoint() || self.has(TwoConsumers)
     }
 
+    /// Returns whether an event for the missing topic holds back the second type of its aggregate.
+    pub fn holds_back_second_topic(&self) -> bool {
+        self.fault.delays_topic() && self.has(SecondTopic) && !self.has_leader()
+    }
+
     pub fn pushes_from_queue(&self) -> bool {
         self.has(Push) && self.broker != Direct
     }
 
-    /// Returns whether the main type's rows lose their place, and are postponed. That happens after one minute if the
-    /// broker confirms other events, and otherwise after five.
+    /// Returns whether the main type's rows are postponed again and again. Under a leader, they first keep their place: for one
+    /// minute if the broker confirms other events, and otherwise for five.
     pub fn opens_route_circuit(&self) -> bool {
-        self.fault == LongMissingTopic && self.has(SecondTopic)
+        self.fault == LongMissingTopic && (self.has(SecondTopic) || !self.has_leader())
     }
 
     /// Returns whether the config must choose the mode. Pushes need that to give up the order, and an earlier release
@@ -257,7 +262,7 @@ impl Row {
     }
 
     pub fn promises_order(&self) -> bool {
-        if self.has(Push) { self.has(Ordered) } else { !self.opens_route_circuit() }
+        if self.has(Push) { self.has(Ordered) } else { !(self.has_leader() && self.opens_route_circuit()) }
     }
 
     /// Returns whether the events of the second type must keep the order among themselves.
@@ -268,7 +273,7 @@ impl Row {
 
     /// Returns whether one relay stands by. Otherwise the relays share the work.
     pub fn has_leader(&self) -> bool {
-        self.table == Existing || (self.broker != Direct && !self.has(Ordered) && !self.has(Webhook))
+        self.table == Existing || self.broker != Direct && self.states_mode()
     }
 
     pub fn earlier_relay(&self) -> Option<Extra> {

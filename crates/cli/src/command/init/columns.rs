@@ -100,8 +100,8 @@ pub async fn section(
         draft.set("id_bytes", order.word());
     }
 
-    draft.supports_leader =
-        consign_store::outbox::order_index::supports_order_index(database, mapping).await?;
+    draft.can_index_aggregates =
+        consign_store::outbox::order_index::supports_aggregate_index(database, mapping).await?;
     Ok(errors)
 }
 

@@ -40,8 +40,8 @@ pub struct Draft {
     pub survey: Option<SourceSurvey>,
     /// Whether a new queue or topic should keep the order of events.
     pub keeps_order: bool,
-    /// False for an existing table with consign's columns that cannot get the order index.
-    pub supports_leader: bool,
+    /// False for an existing table with consign's columns that cannot get the index on aggregates.
+    pub can_index_aggregates: bool,
     /// The PostgreSQL schema that a flag, an answer or the URL names for this service. It can be "none".
     pub schema: Option<String>,
     /// The first schema of the key `schema`, if a step has written that.
@@ -71,7 +71,7 @@ impl Draft {
             debezium: None,
             survey: None,
             keeps_order: true,
-            supports_leader: true,
+            can_index_aggregates: true,
             schema: None,
             written_schema: None,
             new_table: None,

@@ -42,7 +42,7 @@ pub fn section(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<bool>
 
 fn lacks_usable_default(draft: &Draft) -> anyhow::Result<bool> {
     let relay = draft.config()?.relay;
-    Ok(relay.exclusive && !draft.supports_leader)
+    Ok(relay.settings.order != Order::Competing && !draft.can_index_aggregates)
 }
 
 /// Notes whether the draft's source table can have ordered mode, and fails if `--ordered yes` asks for that in vain.
@@ -71,8 +71,6 @@ pub fn order_flags(table: &SourceTable) -> String {
 pub fn order_notes(draft: &Draft, config: &Config, destination: ChosenDestination) -> Vec<String> {
     let exception = if config.relay.settings.order != Order::Competing {
         hold_back_note(config)
-    } else if config.relay.exclusive {
-        "Later events overtake an event that fails; to prevent that, run init again with --force --ordered yes."
     } else if draft.keeps_order {
         return vec![
             "this destination gets events in no order. docs/guides/ordering.md shows how to keep one.".into(),

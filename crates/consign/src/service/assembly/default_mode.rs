@@ -30,8 +30,10 @@ pub enum Receiver {
     SequentialBroker,
     /// A broker that keeps the order only if the relay waits for each confirmation, such as a FIFO queue.
     FifoBroker,
-    /// A broker that keeps no order in any mode, or a handler with `ordered = false`.
+    /// A broker that keeps no order in any mode.
     Unordered,
+    /// A handler with `ordered = false`, which ordered mode cannot serve.
+    UnorderedHandler,
     /// An HTTP destination that gets calls, and not pushes.
     ThirdParty,
     /// The HTTP handler of a consumer with `push_to`, or a worker.
@@ -67,7 +69,8 @@ impl TableKind {
 pub struct DefaultMode {
     pub choice: ModeChoice,
     pub origin: ModeOrigin,
-    /// Whether ordered mode keeps an order for each destination, so that a failure at one delays no other.
+    /// Whether ordered mode keeps an order for each destination, so that a failure at one delays no other, and sets
+    /// aside the event types without a subscriber.
     pub has_separate_orders: bool,
 }
 
@@ -92,10 +95,13 @@ pub fn default_mode(receivers: &[Receiver], tables: &[TableKind]) -> DefaultMode
     // All receivers of a source table share one order, and a third party's outage must not stop the others.
     let orders_calls =
         has(Receiver::ThirdParty) && (!has_source || receivers.len() == 1 && !has_other_source);
+    // A leader lets later events overtake one that fails, so a broker gets one only where claims would do harm.
+    let prefers_leader =
+        (has_source || has(Receiver::UnorderedHandler)) && !tables.contains(&TableKind::InFile);
     let needs_claims = orders_calls
         || has(Receiver::Handler)
         || has(Receiver::FifoBroker)
-        || has(Receiver::SequentialBroker) && tables.contains(&TableKind::InFile);
+        || has(Receiver::SequentialBroker) && !prefers_leader;
     // A source table has a leader in every mode, so competing mode changes nothing for such tables.
     let choice = if tables.iter().all(|table| *table == TableKind::OtherSource) {
         ModeChoice::Competing
@@ -108,7 +114,12 @@ pub fn default_mode(receivers: &[Receiver], tables: &[TableKind]) -> DefaultMode
     };
 
     let is_ordered = choice == ModeChoice::Ordered;
-    let has_only_calls = receivers.iter().all(|it| matches!(it, Receiver::ThirdParty | Receiver::Unordered));
+    let has_only_calls = receivers
+        .iter()
+        .all(|it| matches!(it, Receiver::ThirdParty | Receiver::Unordered | Receiver::UnorderedHandler));
     let origin = if is_ordered && has_only_calls { ModeOrigin::DefaultForCalls } else { ModeOrigin::Default };
-    DefaultMode { choice, origin, has_separate_orders: is_ordered && !has_source && receivers.len() > 1 }
+    // At a broker, a type without a subscriber becomes a further receiver.
+    let may_have_several =
+        receivers.len() > 1 || has(Receiver::SequentialBroker) || has(Receiver::FifoBroker);
+    DefaultMode { choice, origin, has_separate_orders: is_ordered && !has_source && may_have_several }
 }

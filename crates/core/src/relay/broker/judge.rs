@@ -116,6 +116,7 @@ impl<D: RandomSource> Relay<D> {
         if late_routes.record_success(now, &publish) {
             stall.retry_soon(now);
         }
+        self.unbound.record_success(now, &publish.pending.event.event_type);
         self.settle_confirmed(now, publish, proof);
     }
 
@@ -136,6 +137,10 @@ impl<D: RandomSource> Relay<D> {
             self.report(Report::Unroutable(event.id.clone(), name.clone(), why.clone()));
         }
 
+        if self.routes.has_separate_orders() {
+            self.unbound.record_failure(now, &event.event_type, &why);
+        }
+
         let when = match self.retry_policy(&publish.pending.event, name).unroutable {
             UnroutablePolicy::Dead => DeadLetterWhen::AtOnce,
             UnroutablePolicy::Retry => DeadLetterWhen::AfterLastAttempt,
@@ -147,7 +152,11 @@ impl<D: RandomSource> Relay<D> {
             self.route_circuits
                 .circuit(&self.routes, name, event)
                 .record_unroutable_key(now, &publish.route.key);
-            self.attribute_failure(now, &publish, why, when)
+            let mut to = self.attribute_failure(now, &publish, why, when);
+            if let Transition::Retry { delay, .. } = &mut to {
+                *delay = self.unbound.limit_backoff(now, &event.event_type, *delay);
+            }
+            to
         };
         self.push_settlement(now, publish.pending.settle(to).because(ReleaseCause::Unroutable));
     }

@@ -141,7 +141,10 @@ pub async fn find_turns<D: Backend>(
     }
 
     let prepared = outbox.prepared().await?;
-    let select = outbox.search_query(BLOCKER_OF, &prepared, [(Flag::BLOCK, dead == DeadHead::Block)]);
+    let select = outbox
+        .order_query(BLOCKER_OF, &prepared, &[(Flag::BLOCK, dead == DeadHead::Block)])
+        .await?
+        .searching();
     let select =
         select.set("within", micros(SHORT_DELAY_MAX)).list("ids", prepared.ids.bind_all(ids.iter().copied()));
     let read = |row: &Row| {
@@ -183,7 +186,7 @@ pub async fn find_blockers<D: Backend>(
     source: Option<&SourceTable>,
 ) -> Result<Vec<Blocker>, StoreError> {
     let prepared = outbox.prepared().await?;
-    let select = outbox.search_query(BLOCKER_SAMPLE, &prepared, []);
+    let select = outbox.order_query(BLOCKER_SAMPLE, &prepared, &[]).await?.searching();
     let select = select.set("within", micros(SHORT_DELAY_MAX)).set("limit", SAMPLE_ROWS);
     let read = |row: &Row| {
         let Some(id) = prepared.ids.find(row, "event_id")? else { return Ok(None) };

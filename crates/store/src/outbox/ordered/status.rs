@@ -8,7 +8,6 @@ use futures_util::FutureExt;
 use super::OrderedOutbox;
 use crate::driver::database::Backend;
 use crate::driver::failure::with_migration_advice;
-use crate::driver::rendered::Sql;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::flag::Flag;
@@ -32,8 +31,7 @@ impl<D: Backend> OrderedOutbox<D> {
         // apply the limit.
         let source_rows = self.outbox.source_rows.as_deref();
         let flags = [(Flag::KEPT, source_rows.is_some())];
-        let blocked =
-            Sql::with_flags(self.outbox.dialect(), BLOCKED_SELECT, &prepared.names, &prepared.shape, flags);
+        let blocked = self.outbox.order_query(BLOCKED_SELECT, &prepared, &flags).await?;
         let limit = if source_rows.is_some() { DEAD_AGGREGATES_MAX } else { BLOCKED_MAX };
 
         let reading = self.outbox.store().read(move |session| {
@@ -42,7 +40,7 @@ impl<D: Backend> OrderedOutbox<D> {
                 if partitions > 0 {
                     read_partition_owners(session, &table, partitions, &mut status).await?;
                 }
-                for row in query(&blocked).set("limit", limit).fetch_all(session).await? {
+                for row in blocked.set("limit", limit).fetch_all(session).await? {
                     status.blocked.push(BlockedAggregate {
                         aggregate_id: row.get::<Option<String>>(0)?.unwrap_or_default(),
                         dead: count(row.get(1)?),

@@ -1,0 +1,162 @@
+//! Finds the event types that nothing subscribes to, and *sets them aside*.
+//!
+//! A broker gives the same answer whether a binding is five seconds late or will never exist. So an unroutable event holds back its
+//! aggregate like any other, but only for a minute after the first failure of its type. The type then counts as a receiver of
+//! its own, until one of its events is confirmed.
+//!
+//! The relays share these types through the table of systemic failures, so a takeover does not start the minute again.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::relay::{Relay, Report};
+use crate::route::RouteTable;
+use crate::systemic::{SET_ASIDE_AFTER, SystemicFailure, SystemicFailureNote, unbound_scope};
+use crate::time::{Monotonic, RandomSource};
+
+/// The longest backoff of an event of such a type, so that its delivery resumes soon after a binding appears. If many aggregates
+/// fail, the route's circuit opens, and only its probes are retried.
+const BACKOFF_MAX: Duration = Duration::from_secs(10);
+/// A new queue usually subscribes to several types. After the success of one, the others hold back their aggregates again until
+/// their next failure, but at most for this long.
+const TRIAL: Duration = Duration::from_secs(15);
+/// The table forgets a failure after this time too.
+const MEMORY: Duration = Duration::from_hours(1);
+/// Each type is a branch in the statements of a claim.
+const TYPES_MAX: usize = 256;
+
+#[derive(Debug)]
+struct UnboundType {
+    /// When this relay first saw or learned of a failure, and when it last did.
+    began: Monotonic,
+    last_seen: Monotonic,
+    /// The end of its minute.
+    due_at: Monotonic,
+    /// The end of its [`TRIAL`].
+    on_trial_until: Monotonic,
+    /// The latest error, until it is shared.
+    unshared_error: Option<String>,
+}
+
+impl UnboundType {
+    fn new(now: Monotonic, failing_for: Duration) -> Self {
+        Self {
+            began: now,
+            last_seen: now,
+            due_at: now.plus(SET_ASIDE_AFTER.saturating_sub(failing_for)),
+            on_trial_until: Monotonic::default(),
+            unshared_error: None,
+        }
+    }
+
+    fn set_aside_at(&self) -> Monotonic {
+        self.due_at.max(self.on_trial_until)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct UnboundTypes {
+    types: BTreeMap<String, UnboundType>,
+    /// When each former one succeeded, until the table shows that.
+    successes: BTreeMap<String, Monotonic>,
+}
+
+impl UnboundTypes {
+    pub(crate) fn record_failure(&mut self, now: Monotonic, event_type: &str, why: &str) {
+        if self.types.len() < TYPES_MAX || self.types.contains_key(event_type) {
+            let known = self.types.entry(event_type.into()).or_insert(UnboundType::new(now, Duration::ZERO));
+            known.last_seen = now;
+            known.on_trial_until = Monotonic::default();
+            known.unshared_error = Some(why.into());
+        }
+    }
+
+    pub(crate) fn record_success(&mut self, now: Monotonic, event_type: &str) {
+        if self.remove(now, event_type) {
+            self.successes.insert(event_type.into(), now);
+        }
+    }
+
+    fn remove(&mut self, now: Monotonic, event_type: &str) -> bool {
+        let Some(removed) = self.types.remove(event_type) else { return false };
+        if removed.set_aside_at() <= now {
+            self.types.values_mut().for_each(|other| other.on_trial_until = now.plus(TRIAL));
+        }
+        true
+    }
+
+    /// Shortens the backoff of an event that has just failed, unless its type has succeeded since the failure before that.
+    pub(crate) fn limit_backoff(&self, now: Monotonic, event_type: &str, backoff: Duration) -> Duration {
+        let keeps_failing = self.types.get(event_type).is_some_and(|known| known.began < now);
+        if keeps_failing { backoff.min(BACKOFF_MAX) } else { backoff }
+    }
+
+    /// Returns what the other relays do not know yet.
+    pub(crate) fn take_notes(&mut self, now: Monotonic) -> Vec<SystemicFailureNote> {
+        let successes = self.successes.iter().map(|(event_type, at)| SystemicFailureNote::Succeeded {
+            scope: unbound_scope(event_type),
+            ago: now.since(*at),
+        });
+        let failures = self.types.iter_mut().filter_map(|(event_type, known)| {
+            let reason = known.unshared_error.take()?;
+            let scope = unbound_scope(event_type);
+            Some(SystemicFailureNote::Failed { scope, ago: now.since(known.began), reason, pause: None })
+        });
+        successes.chain(failures).collect()
+    }
+
+    /// Takes over what the other relays have seen.
+    pub(crate) fn merge(&mut self, now: Monotonic, entries: &[SystemicFailure]) {
+        let mut unknown_successes = BTreeMap::new();
+        for (event_type, entry) in entries.iter().filter_map(|entry| Some((entry.unbound_type()?, entry))) {
+            let success =
+                self.successes.remove_entry(event_type).filter(|(_, at)| entry.since > now.since(*at));
+            if entry.has_succeeded() {
+                if self.types.get(event_type).is_some_and(|known| known.unshared_error.is_none()) {
+                    self.remove(now, event_type);
+                }
+            } else if let Some((event_type, at)) = success {
+                unknown_successes.insert(event_type, at);
+            } else if let Some(known) = self.types.get_mut(event_type) {
+                known.last_seen = now;
+                known.due_at = known.due_at.min(UnboundType::new(now, entry.since).due_at);
+            } else if self.types.len() < TYPES_MAX {
+                self.types.insert(event_type.into(), UnboundType::new(now, entry.since));
+            }
+        }
+        self.successes = unknown_successes;
+        self.types.retain(|_, known| now.since(known.last_seen) < MEMORY);
+    }
+
+    fn set_aside(&self, now: Monotonic) -> impl Iterator<Item = &String> {
+        self.types
+            .iter()
+            .filter(move |(_, known)| known.set_aside_at() <= now)
+            .map(|(event_type, _)| event_type)
+    }
+}
+
+impl<D: RandomSource> Relay<D> {
+    /// Returns the routes as the engine applies them. The store must tell the same receivers apart from its next claim on.
+    pub const fn routes(&self) -> &Arc<RouteTable> {
+        &self.routes
+    }
+
+    /// Gives the types whose minute is over their own order, and takes it from those that have succeeded.
+    pub(crate) fn set_unbound_types_aside(&mut self, now: Monotonic) {
+        if self.unbound.set_aside(now).eq(self.routes.set_aside_types()) || !self.routes.has_separate_orders()
+        {
+            return;
+        }
+        let types: Vec<String> = self.unbound.set_aside(now).cloned().collect();
+        for event_type in &types {
+            if !self.routes.set_aside_types().contains(event_type) {
+                self.report(Report::SetAside(event_type.clone()));
+            }
+        }
+        let mut routes = RouteTable::clone(&self.routes);
+        routes.set_types_aside(types);
+        self.routes = Arc::new(routes);
+    }
+}
