@@ -324,7 +324,7 @@ async fn read_one(
             for event_type in
                 notes.unless_failed(&format!("{subject}: the types without a subscriber"), set_aside)
             {
-                notes.warn(format!(
+                notes.add_caveat(format!(
                     "{subject}: events of type {event_type:?} have been unroutable for over a minute, so later events of other \
                      types no longer wait for them; add their binding or topic, or give their route `subscribers = \"optional\"`"
                 ));
