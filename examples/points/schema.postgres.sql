@@ -18,9 +18,8 @@ CREATE TABLE IF NOT EXISTS outbox_event (
 ) WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000);
 
 CREATE INDEX IF NOT EXISTS outbox_event_pending ON outbox_event (status, available_at, event_id);
--- Exclusive mode needs this index to keep the order.
-CREATE INDEX IF NOT EXISTS outbox_event_order ON outbox_event ((sequence + 0), available_at)
-    WHERE (status = 'NEW') IS TRUE;
+-- Ordered mode, the default, needs this index.
+CREATE INDEX IF NOT EXISTS outbox_event_aggregate ON outbox_event (aggregate_id, status, sequence);
 
 -- consign compares user_id and amount to distinguish a duplicate from a conflict. The sms consumer compares
 -- only user_id, so amount may be NULL.

@@ -82,7 +82,8 @@ fn the_manifest_the_examples_and_the_guides_state_no_mode() {
 async fn the_tables_of_the_examples_keep_the_order() {
     let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
     deployment.sql().run(&read("examples/points/schema.postgres.sql")).await;
-    write_config(&deployment, "exclusive");
+    write_config(&deployment, "ordered");
+    deployment.replace_in_config("relay.mode = 'ordered'\n", "");
 
     assert_keeps_order(&deployment).await;
 }

@@ -12,7 +12,7 @@ use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_con
 const EVENTS: u32 = 300;
 const AGGREGATES: u32 = 5;
 
-/// Small batches let the leader crash within the backlog. The test itself ends the leader's lease.
+/// Small batches let the relay crash within the backlog. The test itself ends its leases.
 const RELAY: [(&str, &str); 3] = [
     ("CONSIGN__RELAY__PARTITION_LEASE_SECONDS", "600"),
     ("CONSIGN__RELAY__BATCH_ROWS", "20"),
@@ -35,7 +35,7 @@ async fn init(deployment: &Deployment, source: &str) {
     let broker = deployment.broker.url();
     let init = ["init", "--database", &store, "--broker", &broker, "--name", &deployment.name, "--yes"];
     run_command(&init, &deployment.config)
-        .assert_stdout(0, &["are published in order", "Later events overtake"]);
+        .assert_stdout(0, &["are published in order", "An event that fails holds back"]);
     deployment.append_config(&format!("{CONSUMER}{source}\n"));
     deployment.run("CREATE TABLE applied (id SERIAL, n BIGINT NOT NULL)").await;
     set_up(&deployment.config);
@@ -58,11 +58,13 @@ async fn assert_order_survives_a_crash(deployment: &Deployment) {
     let _consumers = [(); 2].map(|()| Child::start("consume", &deployment.config, &[]));
     let crashing =
         [RELAY.as_slice(), &[("CONSIGN_FAILPOINTS", "settle.after_update_before_commit=abort@4")]].concat();
-    let mut leader = Child::start("relay", &deployment.config, &crashing);
-    assert_eq!(leader.wait(2 * WAIT_LIMIT).await.code(), None, "the leader must abort:\n{}", leader.log());
+    let mut relay = Child::start("relay", &deployment.config, &crashing);
+    assert_eq!(relay.wait(2 * WAIT_LIMIT).await.code(), None, "the relay must abort:\n{}", relay.log());
     assert!(deployment.count_status("NEW").await > 0);
 
     deployment.run("UPDATE consign_partition SET lease_until = {now}").await;
+    deployment.run("DELETE FROM consign_relay").await;
+    deployment.run("UPDATE outbox_event SET locked_until = {now} WHERE status = 'SENDING'").await;
     let _successor = Child::start("relay", &deployment.config, &RELAY);
 
     deployment.until(3 * WAIT_LIMIT, "SELECT COUNT(*) FROM applied", EVENTS).await;
@@ -72,7 +74,7 @@ async fn assert_order_survives_a_crash(deployment: &Deployment) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
-async fn a_backlog_from_mysql_to_rabbitmq_is_applied_in_order_although_the_leader_crashes() {
+async fn a_backlog_from_mysql_to_rabbitmq_is_applied_in_order_although_the_relay_crashes() {
     let deployment = Deployment::new(Database::MySql, Broker::RabbitMq4).await;
     let name = &deployment.name;
     init(&deployment, &format!("queue = {name:?}")).await;
@@ -85,7 +87,7 @@ async fn a_backlog_from_mysql_to_rabbitmq_is_applied_in_order_although_the_leade
 #[cfg(feature = "kafka")]
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL and Kafka"]
-async fn a_backlog_from_postgres_to_kafka_is_applied_in_order_although_the_leader_crashes() {
+async fn a_backlog_from_postgres_to_kafka_is_applied_in_order_although_the_relay_crashes() {
     let deployment = Deployment::new(Database::Postgres, Broker::Kafka).await;
     let name = &deployment.name;
     let group = format!("group = {name:?}\n[[destination.main.group]]\nname = {name:?}\ntopic = {name:?}");

@@ -80,12 +80,12 @@ async fn a_new_ordered_outbox_gets_an_ordinary_topic_and_doctor_looks_up_other_t
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
-async fn a_new_outbox_gets_exclusive_mode_or_for_a_fifo_topic_ordered_mode() {
+async fn a_new_outbox_gets_ordered_mode_also_for_a_fifo_topic() {
     let deployment = Deployment::new(Database::MySql, Broker::RocketMq).await;
     let topic = deployment.topic();
 
     init(&deployment, &format!("--name {topic}"))
-        .assert_stdout(0, &["orderly mode", "Later events overtake"]);
+        .assert_stdout(0, &["orderly mode", "holds back the later events"]);
 
     create_topic(&deployment, TopicKind::Fifo).await;
     init(&deployment, &format!("--topic {topic}")).assert_stdout(0, &["holds back the later events"]);

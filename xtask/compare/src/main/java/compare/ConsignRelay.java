@@ -69,9 +69,15 @@ final class ConsignRelay implements Relay {
 
     /** Lets {@code consign init} write the config for a {@link NewTable}, and creates that table. */
     static ConsignRelay forNewTable(
-            Path binary, Servers servers, String storeUrl, String brokerUrl, String nameOption) throws Exception {
+            Path binary, Servers servers, String storeUrl, String brokerUrl, String nameOption, boolean isForPoller)
+            throws Exception {
         ConsignRelay relay = new ConsignRelay(binary, servers.newFolder(), Map.of()).withUrls(storeUrl, brokerUrl);
         relay.run("init", "--database", "${STORE_URL}", "--broker", "${BROKER_URL}", nameOption, "--yes");
+        if (isForPoller) {
+            // The poller reads through the index of exclusive mode.
+            Path config = relay.folder.resolve("consign.toml");
+            Files.writeString(config, "[relay]\nmode = 'exclusive'\n", StandardOpenOption.APPEND);
+        }
         relay.run("migrate");
         return relay;
     }

@@ -124,7 +124,8 @@ final class Lineup implements Closeable {
         // On RabbitMQ, all contenders publish to the same queue through the default exchange.
         String nameOption = (brokerKind == Broker.Kind.KAFKA ? "--name=" : "--queue=") + name;
         return ConsignRelay.forNewTable(
-                binary(contender), servers, relayUrl(database), brokerUrl(brokerPort()), nameOption);
+                binary(contender), servers, relayUrl(database), brokerUrl(brokerPort()), nameOption,
+                contender.isPoller());
     }
 
     private String relayUrl(Database database) {
