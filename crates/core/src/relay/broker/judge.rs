@@ -29,7 +29,7 @@ use crate::settle::{ReleaseCause, Transition};
 use crate::time::{Monotonic, RandomSource};
 
 use super::BrokerPolicy;
-use super::throttle::Throttle;
+use super::throttle::{Throttle, row_delay};
 
 /// Minimum delay of a row whose partition is unavailable.
 const PARTITION_RETRY: Duration = Duration::from_secs(1);
@@ -282,7 +282,14 @@ impl<D: RandomSource> Relay<D> {
         if self.log_limiter.should_log(now, Some(name), event_type) {
             self.report(Report::Paused(route_scope(name, event_type, &publish.route.key), why.clone()));
         }
-        let delay = self.refused_delay(&publish.pending, name);
+
+        // The throttle paces the route. A longer delay would hold back the row's aggregate after the queue has drained.
+        let throttle = self.broker(name).throttle.as_ref();
+        let delay = match throttle.and_then(|it| it.paused_until(now, &publish.pending.event, &publish.route))
+        {
+            Some(until) => row_delay(until.since(now)),
+            None => self.refused_delay(&publish.pending, name),
+        };
         self.push_settlement(now, publish.pending.release(delay, why).because(ReleaseCause::RouteRefused));
     }
 

@@ -104,8 +104,8 @@ impl<D: RandomSource> Relay<D> {
         self.retry_policy(&pending.event, name).delay(pending.attempt, &mut self.draw)
     }
 
-    /// Returns the delay after the destination failed. It grows with the row's age, because a full queue can
-    /// reject rows for hours. During an outage it stays short, so that the rows are due at the recovery.
+    /// Returns the delay after the destination failed. It grows with the row's age, because a destination can
+    /// refuse rows for hours. During an outage it stays short, so that the rows are due at the recovery.
     pub(crate) fn refused_delay(&mut self, pending: &Pending, name: &DestinationName) -> Duration {
         if self.destination(name).circuit.is_unavailable() {
             return self.backoff(pending, name);

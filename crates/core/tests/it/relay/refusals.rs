@@ -42,6 +42,13 @@ fn refusals_pause_only_their_route_key_and_name_it() {
 }
 
 #[test]
+fn an_old_row_comes_back_when_the_pause_of_its_route_ends() {
+    let to = Harness::with_defaults().publish_one(row("old", "a").age(seconds(200)), queue_full());
+
+    assert!(matches!(to, Transition::Release { delay, .. } if delay < seconds(1)), "{to:?}");
+}
+
+#[test]
 fn after_the_pause_the_window_grows_with_the_accepted_events() {
     let mut harness = probing();
     assert_eq!(harness.in_flight_ids(), ["e0"]);
