@@ -46,6 +46,7 @@ use crate::systemic::{SystemicFailure, SystemicFailureNote};
 use crate::time::{Monotonic, RandomSource};
 
 pub use order::chains::BEHIND;
+pub use order::unbound::set_aside_types;
 pub use report::{CallTrouble, Report, Totals};
 pub use settings::{DeadHead, Order, RelaySettings};
 pub use stopping::pause::{PAUSE_PREFIX, pause_reason};

@@ -15,14 +15,9 @@ const SCOPE_CHARS_MAX: usize = 512;
 pub const SPACE_IN_ROUTE_KEY: &str = "\u{a0}";
 
 /// Prefix of the scopes that are not failures. `relay/cooperation/handover.rs` uses the same table to ask whether another relay
-/// has a route that this one lacks. No destination name begins with the prefix, and it sorts last, so these entries
-/// cannot displace failures in a query with a LIMIT.
+/// has a route that this one lacks, and `relay/order/unbound.rs` to share the types without a subscriber.
+/// No destination name begins with the prefix, and it sorts last, so these entries cannot displace failures in a query with a LIMIT.
 pub(crate) const HANDOVER_MARK: char = '~';
-
-/// The start of the scope of an event type that nothing subscribes to (`relay/order/unbound.rs`).
-const UNBOUND: &str = "~unbound type ";
-/// How long such a type holds back the other types of its aggregates.
-pub(crate) const SET_ASIDE_AFTER: Duration = Duration::from_mins(1);
 
 /// One process's observation about a scope.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,15 +78,6 @@ impl SystemicFailure {
         self.succeeded.is_some_and(|ago| ago <= self.since)
     }
 
-    /// Returns the event type if this entry says that the relays have set one aside, because nothing subscribes to it.
-    pub fn set_aside_type(&self) -> Option<&str> {
-        self.unbound_type().filter(|_| !self.has_succeeded() && self.since >= SET_ASIDE_AFTER)
-    }
-
-    pub(crate) fn unbound_type(&self) -> Option<&str> {
-        self.scope.strip_prefix(UNBOUND)
-    }
-
     pub(crate) fn is_handover(&self) -> bool {
         self.scope.starts_with(HANDOVER_MARK)
     }
@@ -122,8 +108,4 @@ impl SystemicFailureNote {
 /// Removes NUL characters and truncates the text, so that every database stores the scope unchanged.
 pub fn scope(text: &str) -> String {
     text.chars().filter(|character| *character != '\0').take(SCOPE_CHARS_MAX).collect()
-}
-
-pub(crate) fn unbound_scope(event_type: &str) -> String {
-    scope(&format!("{UNBOUND}{event_type}"))
 }

@@ -33,6 +33,7 @@ on_servers! {
     a_scheduled_event_follows_a_backlog_that_was_written_before_its_due_time
     a_locked_row_holds_back_only_its_aggregate
     an_unbound_type_holds_back_its_aggregates_until_it_is_set_aside
+    a_queue_that_subscribes_late_to_all_types_gets_them_in_order
     a_dead_letter_of_a_leader_blocks_nothing_after_the_migration
 }
 
@@ -226,6 +227,34 @@ async fn an_unbound_type_holds_back_its_aggregates_until_it_is_set_aside(deploym
     run_command(&["topology", "apply"], &deployment.config).assert_success();
     until_sent(&deployment, "a2").await;
     assert_eq!(arrivals(&deployment, 'a').await, ["a1", "a3", "a0", "a2"]);
+}
+
+async fn a_queue_that_subscribes_late_to_all_types_gets_them_in_order(deployment: Deployment) {
+    for (event_type, id) in [("Created", "a0"), ("Paid", "a1"), ("Shipped", "a2")] {
+        insert(&deployment, event_type, id).await;
+    }
+    for event_type in ["Created", "Paid"] {
+        let relay = Child::start("relay", &deployment.config, &[]);
+        let entries =
+            format!("SELECT COUNT(*) FROM consign_trouble WHERE scope LIKE '%unbound type {event_type}'");
+        deployment.until(WAIT_LIMIT, &entries, 1).await;
+        drain(relay).await;
+        deployment.run("UPDATE consign_trouble SET began_at = {long_ago}").await;
+    }
+    let status = run_command(&["status"], &deployment.config).unwrapped();
+    assert!(!status.mentions("no longer wait for them"), "{}", status.stdout);
+
+    // Only the first event is still in a backoff.
+    deployment.run("UPDATE outbox_event SET available_at = {now}").await;
+    deployment
+        .run("UPDATE outbox_event SET available_at = {now} + INTERVAL '3' SECOND WHERE event_id = 'a0'")
+        .await;
+    deployment.replace_in_config("['Step']", "['#']");
+    run_command(&["topology", "apply"], &deployment.config).assert_success();
+    let _relay = Child::start("relay", &deployment.config, &[]);
+
+    deployment.until_sent(WAIT_LIMIT, 3).await;
+    assert_eq!(arrivals(&deployment, 'a').await, ["a0", "a1", "a2"]);
 }
 
 async fn a_dead_letter_of_a_leader_blocks_nothing_after_the_migration(deployment: Deployment) {

@@ -52,11 +52,15 @@ impl<D: RandomSource> Relay<D> {
         broker.update_throttle(now, &publish, &outcome);
 
         match outcome {
-            Outcome::Confirmed(proof) => self.confirm_message(now, publish, proof),
+            Outcome::Confirmed(proof) => {
+                self.unbound.record_success(now, &publish, true);
+                self.confirm_message(now, publish, proof);
+            }
             // On a route with `subscribers = "optional"`, a message that no queue wants counts as sent.
             Outcome::Unroutable { code: NO_SUBSCRIBER, .. }
                 if !self.routes.needs_subscriber(&publish.pending.event) =>
             {
+                self.unbound.record_success(now, &publish, false);
                 self.confirm_message(now, publish, Proof::AcceptedAs { status: "NO_ROUTE" });
             }
             Outcome::Unroutable { code, text } => self.judge_unroutable(now, publish, name, code, &text),
@@ -116,7 +120,6 @@ impl<D: RandomSource> Relay<D> {
         if late_routes.record_success(now, &publish) {
             stall.retry_soon(now);
         }
-        self.unbound.record_success(now, &publish.pending.event.event_type);
         self.settle_confirmed(now, publish, proof);
     }
 
@@ -138,7 +141,7 @@ impl<D: RandomSource> Relay<D> {
         }
 
         if self.routes.has_separate_orders() {
-            self.unbound.record_failure(now, &event.event_type, &why);
+            self.unbound.record_failure(now, &publish, &why);
         }
 
         let when = match self.retry_policy(&publish.pending.event, name).unroutable {

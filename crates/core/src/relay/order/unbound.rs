@@ -4,17 +4,23 @@
 //! aggregate like any other, but only for a minute after the first failure of its type. The type then counts as a receiver of
 //! its own, until one of its events is confirmed.
 //!
-//! The relays share these types through the table of systemic failures, so a takeover does not start the minute again.
+//! If several types fail and nothing is confirmed, the whole queue is probably missing. None is set aside then, or the queue would
+//! get them in any order.
+//!
+//! The relays share all this through the table of systemic failures, so a takeover does not start the minute again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::relay::destination::InFlight;
 use crate::relay::{Relay, Report};
-use crate::route::RouteTable;
-use crate::systemic::{SET_ASIDE_AFTER, SystemicFailure, SystemicFailureNote, unbound_scope};
+use crate::route::{DestinationName, RouteTable};
+use crate::systemic::{SystemicFailure, SystemicFailureNote, scope};
 use crate::time::{Monotonic, RandomSource};
 
+/// How long such a type holds back the other types of its aggregates.
+const SET_ASIDE_AFTER: Duration = Duration::from_mins(1);
 /// The longest backoff of an event of such a type, so that its delivery resumes soon after a binding appears. If many aggregates
 /// fail, the route's circuit opens, and only its probes are retried.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
@@ -26,6 +32,11 @@ const MEMORY: Duration = Duration::from_hours(1);
 /// Each type is a branch in the statements of a claim.
 const TYPES_MAX: usize = 256;
 
+/// The scopes of a type's entries in the table begin with these. The second entry exists if the type [is at
+/// fault](UnboundType::is_at_fault).
+const UNBOUND: &str = "~unbound type ";
+const AT_FAULT: &str = "~unbound beside others ";
+
 #[derive(Debug)]
 struct UnboundType {
     /// When this relay first saw or learned of a failure, and when it last did.
@@ -35,6 +46,8 @@ struct UnboundType {
     due_at: Monotonic,
     /// The end of its [`TRIAL`].
     on_trial_until: Monotonic,
+    /// Whether it has failed both before and after its destination confirmed another type.
+    is_at_fault: bool,
     /// The latest error, until it is shared.
     unshared_error: Option<String>,
 }
@@ -46,12 +59,13 @@ impl UnboundType {
             last_seen: now,
             due_at: now.plus(SET_ASIDE_AFTER.saturating_sub(failing_for)),
             on_trial_until: Monotonic::default(),
+            is_at_fault: false,
             unshared_error: None,
         }
     }
 
-    fn set_aside_at(&self) -> Monotonic {
-        self.due_at.max(self.on_trial_until)
+    fn is_due(&self, now: Monotonic) -> bool {
+        self.due_at.max(self.on_trial_until) <= now
     }
 }
 
@@ -60,27 +74,53 @@ pub(crate) struct UnboundTypes {
     types: BTreeMap<String, UnboundType>,
     /// When each former one succeeded, until the table shows that.
     successes: BTreeMap<String, Monotonic>,
+    /// When each destination's latest confirmed publish started. It is recorded only while a type is unbound.
+    last_confirmed: BTreeMap<DestinationName, Monotonic>,
+}
+
+/// Returns the event types that the relays have set aside, according to the entries of their table.
+pub fn set_aside_types(entries: &[SystemicFailure]) -> Vec<String> {
+    let now = Monotonic::default();
+    let mut unbound = UnboundTypes::default();
+    unbound.merge(now, entries);
+    unbound.set_aside(now).cloned().collect()
+}
+
+fn scope_of(prefix: &str, event_type: &str) -> String {
+    scope(&format!("{prefix}{event_type}"))
 }
 
 impl UnboundTypes {
-    pub(crate) fn record_failure(&mut self, now: Monotonic, event_type: &str, why: &str) {
+    pub(crate) fn record_failure(&mut self, now: Monotonic, publish: &InFlight, why: &str) {
+        let event_type = &publish.pending.event.event_type;
         if self.types.len() < TYPES_MAX || self.types.contains_key(event_type) {
-            let known = self.types.entry(event_type.into()).or_insert(UnboundType::new(now, Duration::ZERO));
+            let known = self.types.entry(event_type.clone()).or_insert(UnboundType::new(now, Duration::ZERO));
+            let last_confirmed = self.last_confirmed.get(&publish.route.destination);
+            known.is_at_fault |= last_confirmed.is_some_and(|started| *started > known.began);
             known.last_seen = now;
             known.on_trial_until = Monotonic::default();
             known.unshared_error = Some(why.into());
         }
     }
 
-    pub(crate) fn record_success(&mut self, now: Monotonic, event_type: &str) {
+    /// Records a sent event. With `subscribers = "optional"`, it may have had none.
+    pub(crate) fn record_success(&mut self, now: Monotonic, publish: &InFlight, has_subscriber: bool) {
+        if self.types.is_empty() {
+            return;
+        }
+        if has_subscriber {
+            self.last_confirmed.insert(publish.route.destination.clone(), publish.started);
+        }
+        let event_type = &publish.pending.event.event_type;
         if self.remove(now, event_type) {
-            self.successes.insert(event_type.into(), now);
+            self.successes.insert(event_type.clone(), now);
         }
     }
 
     fn remove(&mut self, now: Monotonic, event_type: &str) -> bool {
         let Some(removed) = self.types.remove(event_type) else { return false };
-        if removed.set_aside_at() <= now {
+        // A type of which only some events fail would start one trial after the other.
+        if removed.is_at_fault || removed.due_at <= now {
             self.types.values_mut().for_each(|other| other.on_trial_until = now.plus(TRIAL));
         }
         true
@@ -94,22 +134,34 @@ impl UnboundTypes {
 
     /// Returns what the other relays do not know yet.
     pub(crate) fn take_notes(&mut self, now: Monotonic) -> Vec<SystemicFailureNote> {
-        let successes = self.successes.iter().map(|(event_type, at)| SystemicFailureNote::Succeeded {
-            scope: unbound_scope(event_type),
-            ago: now.since(*at),
-        });
-        let failures = self.types.iter_mut().filter_map(|(event_type, known)| {
-            let reason = known.unshared_error.take()?;
-            let scope = unbound_scope(event_type);
-            Some(SystemicFailureNote::Failed { scope, ago: now.since(known.began), reason, pause: None })
-        });
-        successes.chain(failures).collect()
+        let mut notes = Vec::new();
+        for (event_type, at) in &self.successes {
+            notes.extend([UNBOUND, AT_FAULT].map(|prefix| SystemicFailureNote::Succeeded {
+                scope: scope_of(prefix, event_type),
+                ago: now.since(*at),
+            }));
+        }
+
+        for (event_type, known) in &mut self.types {
+            let Some(reason) = known.unshared_error.take() else { continue };
+            let prefixes = [UNBOUND].into_iter().chain(known.is_at_fault.then_some(AT_FAULT));
+            notes.extend(prefixes.map(|prefix| SystemicFailureNote::Failed {
+                scope: scope_of(prefix, event_type),
+                ago: now.since(known.began),
+                reason: reason.clone(),
+                pause: None,
+            }));
+        }
+        notes
     }
 
     /// Takes over what the other relays have seen.
     pub(crate) fn merge(&mut self, now: Monotonic, entries: &[SystemicFailure]) {
+        let of_types =
+            |prefix| entries.iter().filter_map(move |entry| Some((entry.scope.strip_prefix(prefix)?, entry)));
+
         let mut unknown_successes = BTreeMap::new();
-        for (event_type, entry) in entries.iter().filter_map(|entry| Some((entry.unbound_type()?, entry))) {
+        for (event_type, entry) in of_types(UNBOUND) {
             let success =
                 self.successes.remove_entry(event_type).filter(|(_, at)| entry.since > now.since(*at));
             if entry.has_succeeded() {
@@ -126,13 +178,21 @@ impl UnboundTypes {
             }
         }
         self.successes = unknown_successes;
+
+        for (event_type, _) in of_types(AT_FAULT).filter(|(_, entry)| !entry.has_succeeded()) {
+            if let Some(known) = self.types.get_mut(event_type) {
+                known.is_at_fault = true;
+            }
+        }
         self.types.retain(|_, known| now.since(known.last_seen) < MEMORY);
     }
 
     fn set_aside(&self, now: Monotonic) -> impl Iterator<Item = &String> {
+        // A lone type needs no proof, because it may hold back every event that could give one.
+        let is_lone = self.types.values().filter(|known| !known.is_at_fault).count() == 1;
         self.types
             .iter()
-            .filter(move |(_, known)| known.set_aside_at() <= now)
+            .filter(move |(_, known)| known.is_due(now) && (known.is_at_fault || is_lone))
             .map(|(event_type, _)| event_type)
     }
 }

@@ -1,15 +1,28 @@
 //! An event type without a subscriber is set aside after a minute, and rejoins the order with its first success.
 
 use consign_core::relay::{DeadHead, RelaySettings};
+use consign_core::route::{DestinationName, RouteTable};
 use consign_core::settle::Transition;
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
-use crate::harness::{Harness, confirmed, routes, row, seconds, unroutable};
+use crate::harness::{Harness, confirmed, row, rule, seconds, unroutable};
 
-/// The destinations `a` and `b` get the types of the same names.
+/// The broker `main` gets all types.
 fn new_relay() -> Harness {
-    let routes = routes(&["a", "b"]).with_separate_orders(Vec::new());
-    Harness::with_routes(RelaySettings::ordered(DeadHead::Block), &routes)
+    let routes = RouteTable::new(vec![rule("*", "main", "{event_type}")], vec![DestinationName::new("main")]);
+    Harness::with_routes(RelaySettings::ordered(DeadHead::Block), &routes.with_separate_orders(Vec::new()))
+}
+
+/// Lets these types fail before and after another type succeeds.
+fn fail_beside_success(harness: &mut Harness, types: &[&str]) {
+    for event_type in types {
+        fail(harness, event_type);
+    }
+    harness.pass(seconds(1));
+    harness.publish_one(row("bound", "bound"), confirmed());
+    for event_type in types {
+        fail(harness, event_type);
+    }
 }
 
 fn fail(harness: &mut Harness, event_type: &str) -> Transition {
@@ -45,8 +58,7 @@ fn a_type_that_succeeds_between_its_failures_is_not_set_aside() {
 #[test]
 fn after_the_success_of_one_type_the_others_hold_back_again_until_they_fail() {
     let mut harness = new_relay();
-    fail(&mut harness, "a");
-    fail(&mut harness, "b");
+    fail_beside_success(&mut harness, &["a", "b"]);
     assert_eq!(set_aside_after(&mut harness, 61), "a b");
 
     harness.publish_one(row("a", "a"), confirmed());
@@ -54,6 +66,29 @@ fn after_the_success_of_one_type_the_others_hold_back_again_until_they_fail() {
     assert_eq!(set_aside_after(&mut harness, 1), "");
     fail(&mut harness, "b");
     assert_eq!(set_aside_after(&mut harness, 0), "b");
+}
+
+#[test]
+fn no_type_stays_set_aside_while_several_fail_and_nothing_succeeds() {
+    let mut harness = new_relay();
+    fail(&mut harness, "a");
+    assert_eq!(set_aside_after(&mut harness, 61), "a");
+
+    fail(&mut harness, "b");
+
+    assert_eq!(set_aside_after(&mut harness, 0), "");
+    assert_eq!(set_aside_after(&mut harness, 600), "");
+}
+
+#[test]
+fn a_type_that_fails_beside_successes_stays_set_aside_in_an_outage_of_all_types() {
+    let mut harness = new_relay();
+    fail_beside_success(&mut harness, &["a"]);
+
+    fail(&mut harness, "b");
+    fail(&mut harness, "c");
+
+    assert_eq!(set_aside_after(&mut harness, 61), "a");
 }
 
 #[test]
@@ -68,20 +103,19 @@ fn the_backoff_of_an_unbound_type_stays_short() {
 }
 
 #[test]
-fn another_relay_continues_the_minute() {
+fn another_relay_continues_the_minute_and_knows_of_the_successes() {
     let mut first = new_relay();
-    fail(&mut first, "a");
+    fail_beside_success(&mut first, &["a", "b"]);
     let notes = first.exchange(Vec::new());
-    let scope = notes
-        .iter()
-        .map(SystemicFailureNote::scope)
-        .find(|scope| scope.contains("unbound"))
-        .unwrap()
-        .to_owned();
+    let entry = |note: &SystemicFailureNote| SystemicFailure {
+        scope: note.scope().into(),
+        since: seconds(55),
+        ..SystemicFailure::default()
+    };
     let mut second = new_relay();
 
-    second.exchange(vec![SystemicFailure { scope, since: seconds(55), ..SystemicFailure::default() }]);
+    second.exchange(notes.iter().filter(|note| note.scope().contains("unbound")).map(entry).collect());
 
     assert_eq!(set_aside_after(&mut second, 0), "");
-    assert_eq!(set_aside_after(&mut second, 6), "a");
+    assert_eq!(set_aside_after(&mut second, 6), "a b");
 }

@@ -91,9 +91,7 @@ impl<D: Backend> Outbox<D> {
             return Ok(Vec::new());
         }
         match self.read_systemic_failures().await {
-            Ok(entries) => {
-                Ok(entries.iter().filter_map(|it| it.set_aside_type().map(str::to_owned)).collect())
-            }
+            Ok(entries) => Ok(consign_core::relay::set_aside_types(&entries)),
             Err(error) if is_missing(&error) => Ok(Vec::new()),
             Err(error) => Err(error),
         }
