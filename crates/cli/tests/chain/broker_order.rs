@@ -249,7 +249,7 @@ async fn a_queue_that_subscribes_late_to_all_types_gets_them_in_order(deployment
     deployment
         .run("UPDATE outbox_event SET available_at = {now} + INTERVAL '3' SECOND WHERE event_id = 'a0'")
         .await;
-    deployment.replace_in_config("['Step']", "['#']");
+    deployment.replace_in_config("['Step']", "['Created', 'Paid', 'Shipped']");
     run_command(&["topology", "apply"], &deployment.config).assert_success();
     let _relay = Child::start("relay", &deployment.config, &[]);
 

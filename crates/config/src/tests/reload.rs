@@ -44,7 +44,7 @@ fn everything_else_needs_a_restart_and_its_values_are_not_shown() {
         ("s3cr3t%40@db", "n3w@db", "store.url"),
         ("s3cr3t@mq", "n3w@mq", "destination.points.url"),
         ("[[route]]\n", "[relay]\nname = \"other\"\n\n[[route]]\n", "relay.name"),
-        ("[[route]]\n", "[relay]\nmode = \"ordered\"\n\n[[route]]\n", "relay.mode"),
+        ("[[route]]\n", "[relay]\nmode = \"exclusive\"\n\n[[route]]\n", "relay.mode"),
         ("[[route]]\n", "[[outbox]]\ntable = \"other\"\n\n[[route]]\n", "outbox[0].table"),
         ("compare = [", "prefetch = 7\nbatch = 7\ncompare = [", "consumer[0].prefetch"),
         (

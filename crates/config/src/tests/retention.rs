@@ -173,8 +173,9 @@ fn the_attempt_log_is_on_and_bounded_unless_written_otherwise() {
     let other = read(&format!("{LEAST}[relay]\nattempt_log = \"failures\"\nattempt_days = 30\n")).unwrap();
 
     assert_eq!((competing.attempts.log, competing.attempts.retention), (AttemptLog::Inline, 7 * DAY));
-    // The default mode for a broker has a leader, which logs no successes.
-    assert_eq!(read(WHOLE).unwrap().attempts.log, AttemptLog::Failures);
+    // A leader logs no successes.
+    let exclusive = read(&format!("{WHOLE}\n[relay]\nmode = \"exclusive\"\n")).unwrap();
+    assert_eq!(exclusive.attempts.log, AttemptLog::Failures);
     assert_eq!((other.attempts.log, other.attempts.retention), (AttemptLog::Failures, 30 * DAY));
     let wrong = error_messages(&format!("{LEAST}[relay]\nattempt_log = \"some\"\nattempt_days = 0\n"));
     assert_eq!(wrong.len(), 2, "{wrong:?}");
