@@ -70,7 +70,9 @@ async fn kafka_raises_the_window_unless_the_settings_are_explicit() {
     assert!(kafka().relay_options().settings.window > RelaySettings::default().window);
     assert_same_relay(
         &kafka().relay_settings(RelaySettings::default()),
-        &format!("{KAFKA}[relay]\nwindow = 256\nheld_rows = 8000\nsweep_seconds = 2\nsweep_delay_seconds = 10"),
+        &format!(
+            "{KAFKA}[relay]\nwindow = 256\nheld_rows = 8000\nsweep_seconds = 2\nsweep_delay_seconds = 10"
+        ),
     );
 }
 

@@ -133,7 +133,9 @@ impl<'s> Deployment<'s> {
     }
 
     async fn run(&self, name: &str, arguments: &[&str]) -> anyhow::Result<Output> {
-        let (mut command, _folder) = self.command(name, "")?;
+        // One setup needs the index of exclusive mode, and none that of ordered mode.
+        let sections = if name == "migrate" { "[relay]\nmode = \"exclusive\"\n" } else { "" };
+        let (mut command, _folder) = self.command(name, sections)?;
         let output = timeout(PATIENCE, command.args(arguments).output()).await;
         Ok(output.with_context(|| format!("consign {name} did not finish within five minutes"))??)
     }
