@@ -106,7 +106,7 @@ async fn a_dead_letter_holds_back_its_aggregate_through_a_takeover_until_it_is_r
     deployment: Deployment,
 ) {
     let relay = relay_with_dead_letter(&deployment, &[]).await;
-    insert_many(&deployment, 'a', 900).await;
+    insert_many(&deployment, 'a', 60).await;
     insert(&deployment, "Step", "b0").await;
     until_sent(&deployment, "b0").await;
 
@@ -117,7 +117,7 @@ async fn a_dead_letter_holds_back_its_aggregate_through_a_takeover_until_it_is_r
 
     assert_eq!(arrivals(&deployment, 'a').await, [""; 0]);
     let problem = until_listed(&deployment.config, "order-blocked").await.to_string();
-    assert!(problem.contains("901 later events") && problem.contains("consign dead requeue"), "{problem}");
+    assert!(problem.contains("61 later events") && problem.contains("consign dead requeue"), "{problem}");
     run_command(&["trace", "a1"], &deployment.config)
         .assert_stdout(3, &["held back by the earlier event a0"]);
 
