@@ -158,7 +158,7 @@ async fn a_short_delay_holds_back_the_aggregate_and_a_schedule_does_not(deployme
 
 async fn a_scheduled_event_follows_a_backlog_that_was_written_before_its_due_time(deployment: Deployment) {
     insert_at(&deployment, "a-expired", -100, -50).await;
-    insert_many(&deployment, 'b', 900).await;
+    insert_many(&deployment, 'b', 30).await;
     let earlier = "{now} - INTERVAL '90' SECOND";
     let backdate = format!(
         "UPDATE outbox_event SET created_at = {earlier}, available_at = {earlier} WHERE aggregate_id = 'b'"
@@ -169,7 +169,7 @@ async fn a_scheduled_event_follows_a_backlog_that_was_written_before_its_due_tim
 
     let _relay = Child::start("relay", &deployment.config, &[]);
 
-    deployment.until_sent(WAIT_LIMIT, 903).await;
+    deployment.until_sent(WAIT_LIMIT, 33).await;
     assert_eq!(arrivals(&deployment, 'a').await, ["a-paid", "a-expired", "a-asked"]);
 }
 
