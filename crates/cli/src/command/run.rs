@@ -35,7 +35,7 @@ use consign::service::assembly::{Ended, Service, start_service};
 use consign::shutdown::{Shutdown, shutdown};
 use consign_core::finding::{Finding, Severity};
 use consign_store::Inbox;
-use consign_store::driver::database::keep_handler_connection;
+use consign_store::driver::database::{finish_before_exit, keep_handler_connection};
 use consign_store::inbox::content::content_findings;
 use futures_util::future::OptionFuture;
 use tokio::task::JoinSet;
@@ -54,6 +54,9 @@ use opening::OpenedStores;
 use relay_record::RelayRecord;
 use relays::Relays;
 use worker::Worker;
+
+/// How long the exit waits for the reads that the monitoring has begun.
+const LAST_READS_LIMIT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -158,7 +161,9 @@ async fn run_until_shutdown(
     let dashboard = Arc::new(Dashboard::new(config, role.part(config), controls.shutdown.clone()));
     let mut monitoring = JoinSet::new();
     dashboard.listen(&mut monitoring).await?;
-    Box::pin(run_parts(config, role, controls, &dashboard, monitoring, async |_| {})).await
+    let exit = Box::pin(run_parts(config, role, controls, &dashboard, monitoring, async |_| {})).await?;
+    finish_before_exit(LAST_READS_LIMIT).await;
+    Ok(exit)
 }
 
 /// Loads and checks the config.

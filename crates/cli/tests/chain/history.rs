@@ -145,15 +145,6 @@ async fn healthy_work_rolls_no_transaction_back() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn a_process_without_consumers_rolls_no_transaction_back() {
-    // The exit can cut off a periodic read, which PostgreSQL counts as a rollback. A failing query is in every run.
-    let mut counts = Vec::new();
-    while counts.last() != Some(&0) {
-        assert!(counts.len() < 3, "each run has rolled transactions back: {counts:?}");
-        counts.push(count_rollbacks_of_a_first_run().await);
-    }
-}
-
-async fn count_rollbacks_of_a_first_run() -> i64 {
     let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
     let init = ["init", "--database", &deployment.store_url(), "--broker", &deployment.broker.url(), "--yes"];
     run_command(&init, &deployment.config).assert_success();
@@ -170,7 +161,7 @@ async fn count_rollbacks_of_a_first_run() -> i64 {
     Client::of(&program).await.until("/", "Nothing needs attention").await;
     drain(program).await;
 
-    shop.count_rollbacks().await - before
+    assert_eq!(shop.count_rollbacks().await, before);
 }
 
 impl Shop {

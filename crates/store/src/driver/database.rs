@@ -14,6 +14,7 @@ use crate::driver::dialect::Dialect;
 use crate::driver::failure::{injected_read_error, store_error, with_migration_advice};
 pub(crate) use crate::driver::session::{Dedicated, Live};
 use crate::driver::session::{Query, Row, Session};
+pub use crate::driver::unit::finish_before_exit;
 use crate::driver::unit::{self, ErasedWork, UnitError, run_uncancelled};
 pub(crate) use crate::driver::{Backend, Database};
 

@@ -5,14 +5,19 @@
 //! work is therefore boxed into one task type. For the same reason, the large functions behind the stores'
 //! methods return a `BoxFuture`, which is compiled once, in this crate.
 
+use std::time::Duration;
+
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use tokio::sync::oneshot;
+use tokio::sync::{RwLock, oneshot};
 use tokio::task::JoinHandle;
 
 use crate::driver::failure;
 use crate::driver::session::Session;
+
+/// Each running unit holds a read lock.
+static RUNNING: RwLock<()> = RwLock::const_new(());
 
 /// Type-erased database work. Its result is returned through a [`ResultReceiver`].
 pub(crate) type ErasedWork =
@@ -98,5 +103,16 @@ pub(crate) async fn run_uncancelled<T: Send + 'static>(
 
 /// Not generic, so that tokio's task code is compiled only once.
 fn spawn(unit: BoxFuture<'static, ()>) -> JoinHandle<()> {
-    tokio::spawn(unit)
+    tokio::spawn(async move {
+        let _running = RUNNING.read().await;
+        unit.await;
+    })
+}
+
+/// Waits up to `limit` for the running units, and lets no further one start. Call it only just before the process exits. The
+/// exit would cut off the transaction of a periodic read, which the server counts as a rollback.
+pub async fn finish_before_exit(limit: Duration) {
+    if let Ok(exclusion) = tokio::time::timeout(limit, RUNNING.write()).await {
+        std::mem::forget(exclusion);
+    }
 }
