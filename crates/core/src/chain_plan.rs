@@ -23,7 +23,7 @@ pub use schedule::{Schedule, in_places};
 
 /// Interval at which blocked rows are checked again, if their table cannot mark them for a wake-up.
 pub const DEAD_DELAY: Duration = Duration::from_secs(30);
-/// Postponement for rows behind a SENDING row. It is short, because they wait only for the broker's confirm.
+/// Postponement for rows behind a SENDING row, if nothing wakes them.
 const BEHIND_SENDING_DELAY: Duration = Duration::from_millis(100);
 /// The same for rows whose head is not even in the page, so that their turn is far off. With a shorter delay,
 /// claims would constantly reschedule the rows of one long aggregate.
@@ -43,6 +43,8 @@ pub struct Waiting {
     pub head: String,
     /// Whether any row of the aggregate is SENDING, which blocks this one.
     pub held: bool,
+    /// Whether that SENDING row is new, so that it will probably be SENT before a postponement would pay off.
+    pub is_held_briefly: bool,
     /// Whether an earlier row of the aggregate is DEAD and blocks this one.
     pub dead: bool,
     /// Microseconds until the row is due; zero or negative if it is due.
@@ -75,17 +77,35 @@ pub struct Limits<'q> {
     pub quotas: Option<&'q Quotas>,
     /// Whether the end of an event wakes its follower.
     pub wakes_followers: bool,
+    /// See [`ClaimRequest::confirmed_types`](crate::lease::ClaimRequest::confirmed_types).
+    pub confirmed_types: Option<&'q BTreeSet<String>>,
 }
 
 impl Limits<'_> {
     /// Returns the limits for a claim. The page is larger than `rows`, because some rows will be blocked.
     pub fn new(rows: u32, bytes: usize) -> Self {
         let rows = rows as usize;
-        Self { rows, bytes, page: rows + rows / 8 + 8, quotas: None, wakes_followers: false }
+        Self {
+            rows,
+            bytes,
+            page: rows + rows / 8 + 8,
+            quotas: None,
+            wakes_followers: false,
+            confirmed_types: None,
+        }
     }
 
     fn has_quota(&self, row: &Waiting) -> bool {
         self.quotas.zip(row.lane.as_ref()).is_some_and(|(quotas, lane)| quotas.limits(lane))
+    }
+
+    /// Ends a chain with the first row that may be unroutable. All rows behind it would be claimed only to be released.
+    fn end_at_unconfirmed_type<'l, 'a>(&self, ready: &'l [&'a Waiting]) -> &'l [&'a Waiting] {
+        let Some(types) = self.confirmed_types else { return ready };
+        let is_unconfirmed = |row: &&Waiting| {
+            row.lane.as_ref().is_some_and(|lane| !types.contains(lane.columns().1)) && !self.has_quota(row)
+        };
+        ready.iter().position(is_unconfirmed).map_or(ready, |last| &ready[..=last])
     }
 
     /// Returns the most rows of a chain that begins with this one.
@@ -188,7 +208,7 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
             }
         }
 
-        let chain = end_at_failure(isolate_suspect(&earliest[..ready]));
+        let chain = limits.end_at_unconfirmed_type(end_at_failure(isolate_suspect(&earliest[..ready])));
         match chain.first() {
             Some(first) if !(first.suspect && leaves_suspects) && check.admits(first.lane.as_ref()) => {
                 claimable.push(chain[..chain.len().min(limits.chain_rows(first))].to_vec());
@@ -207,14 +227,11 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
     let fitting = cut(&sizes, limits.bytes);
     let is_page_full = page.len() >= limits.page;
 
-    // Postpone rows behind a SENDING row only if they crowd claimable rows out of the page.
+    // Postpone rows behind a SENDING row only if they crowd claimable rows out of the page. A call can take minutes, but a broker
+    // usually confirms at once. Postponing a backlog that moves would only add a write to each row.
     if is_page_full && fitting <= limits.rows / 2 {
-        let heads: HashSet<&str> =
-            page.iter().filter(|row| row.id == row.head).map(|row| row.id.as_str()).collect();
-        let (head_in_page, head_elsewhere): (Vec<&Waiting>, Vec<&Waiting>) =
-            behind_sending.into_iter().partition(|row| heads.contains(row.head.as_str()));
-        postponements.push_behind_sending(BEHIND_SENDING_DELAY, head_in_page.into_iter());
-        postponements.push_behind_sending(FAR_BEHIND_SENDING_DELAY, head_elsewhere.into_iter());
+        behind_sending.retain(|row| !row.is_held_briefly || limits.has_quota(row));
+        postponements.push_behind_sending(page, behind_sending);
     }
 
     let woken = postponements.rows.get(&rounded(micros(WOKEN_DELAY))).filter(|_| is_page_full);
@@ -367,12 +384,17 @@ struct Postponements<'q> {
 }
 
 impl Postponements<'_> {
-    /// Adds the followers of a running event. A broker confirms within `delay`, but a call can take minutes.
-    fn push_behind_sending<'a>(&mut self, delay: Duration, rows: impl Iterator<Item = &'a Waiting>) {
-        let (woken, others): (Vec<_>, Vec<_>) =
-            rows.partition(|row| self.limits.wakes_followers && self.limits.has_quota(row));
-        self.push_until_woken(woken.into_iter());
-        self.push_for(delay, others.into_iter());
+    /// Adds the followers of running events.
+    fn push_behind_sending(&mut self, page: &[Waiting], rows: Vec<&Waiting>) {
+        if self.limits.wakes_followers {
+            return self.push_until_woken(rows.into_iter());
+        }
+        let heads: HashSet<&str> =
+            page.iter().filter(|row| row.id == row.head).map(|row| row.id.as_str()).collect();
+        let (head_in_page, head_elsewhere): (Vec<&Waiting>, Vec<&Waiting>) =
+            rows.into_iter().partition(|row| heads.contains(row.head.as_str()));
+        self.push_for(BEHIND_SENDING_DELAY, head_in_page.into_iter());
+        self.push_for(FAR_BEHIND_SENDING_DELAY, head_elsewhere.into_iter());
     }
 
     /// Adds followers that wait until their predecessor has ended.

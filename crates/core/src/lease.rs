@@ -1,5 +1,6 @@
 //! Claims and leases: a relay's time-limited right to publish a row and record the result.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,6 +40,9 @@ pub struct ClaimRequest {
     /// In ordered mode, the events that have ended since the last claim, and may have postponed followers. A store postpones
     /// followers for long only if the caller reports these.
     pub finished: Option<Vec<EventId>>,
+    /// In ordered mode, a chain for a broker ends with the first event of any other type, because its topic or binding may be
+    /// missing. `None` sets no such limit.
+    pub confirmed_types: Option<Arc<BTreeSet<String>>>,
 }
 
 impl ClaimRequest {
@@ -62,6 +66,7 @@ impl ClaimRequest {
             held_bytes: 0,
             quotas: None,
             finished: None,
+            confirmed_types: None,
         }
     }
 

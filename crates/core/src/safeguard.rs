@@ -78,6 +78,8 @@ safeguards! {
         ChainGoesBack "chain-goes-back" "When an event is retried, the later events of its aggregate are released too.",
         ChainStopsAtLoss "chain-stops-at-loss" "When another relay takes over an event, the later events of its aggregate are released.",
         ChainStopsAtDead "chain-stops-at-dead" "Events behind a DEAD event wait for an operator.",
+        UnboundHoldsBack "unbound-holds-back" "An event type without a subscriber holds back its aggregates for a minute.",
+        UnboundIsSetAside "unbound-is-set-aside" "After that minute, it holds back no other type.",
         DrainReleases "drain-releases" "A relay releases its unpublished rows during shutdown.",
         SweepCap "sweep-cap" "A sweep dead-letters a row only after its last attempt.",
         Handover "handover" "A relay stands by while another one offers a route that it lacks.",

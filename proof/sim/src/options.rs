@@ -247,6 +247,16 @@ impl Options {
         self.is_append_only() && self.relays > 0
     }
 
+    /// Returns whether ordered mode is the default, in which an event waits only for the confirmation of the one before it. The
+    /// simulated table has one order for all destinations, and consumers expect that of a stated mode.
+    pub(crate) fn has_default_order(&self) -> bool {
+        const OF_DEFAULTS: u64 = 0x64_6566_6175;
+        self.settings.order != Order::Competing
+            && self.destinations == 1
+            && self.consumers.is_none()
+            && Seeded::new(self.seed ^ OF_DEFAULTS).chance(60)
+    }
+
     /// Derives the configuration from a seed.
     pub fn draw(seed: u64) -> Self {
         let mut draw = Seeded::new(seed);

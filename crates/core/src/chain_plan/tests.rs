@@ -358,3 +358,30 @@ fn a_suspected_poison_message_is_claimed_alone_when_it_comes_first() {
     assert_eq!(cut(&[(1, true), (1, false)], 100), 1);
     assert_eq!(cut(&[(1, false), (1, false), (1, true), (1, false)], 100), 2);
 }
+
+#[test]
+fn a_chain_ends_with_the_first_row_of_a_type_that_was_not_confirmed() {
+    let of_type =
+        |id, event_type| Waiting { lane: Some(Lane::new(None, event_type, false)), ..row(id, "a1") };
+    let page = [of_type("a1", "Created"), of_type("a2", "Paid"), of_type("a3", "Created")];
+
+    for (confirmed, taken) in [("Paid", 1), ("Created", 2), ("Created Paid", 3)] {
+        let types = confirmed.split(' ').map(String::from).collect();
+        let limits = Limits { confirmed_types: Some(&types), ..limits(10) };
+
+        assert_eq!(plan(&page, &chains(&[page.to_vec()]), limits).rows.len(), taken, "{confirmed}");
+    }
+}
+
+#[test]
+fn the_followers_of_a_message_are_postponed_once_and_only_if_it_is_slow() {
+    let limits = Limits { wakes_followers: true, page: 2, ..limits(2) };
+    let page = [
+        Waiting { held: true, is_held_briefly: true, ..row("a2", "a2") },
+        Waiting { held: true, ..row("b2", "b2") },
+    ];
+
+    let plan = plan(&page, &BTreeMap::new(), limits);
+
+    assert_eq!(deferred(&plan), [(rounded(micros(WOKEN_DELAY)), vec!["b2"])]);
+}

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use consign_core::safeguard::Safeguard::{
-    AnswerPauses, EarlyAtStart, EarlyStart, ProviderCircuit, SlowRetries, UnsentPauses, WakeFollowers,
+    AnswerPauses, EarlyAtStart, EarlyStart, ProviderCircuit, SlowRetries, UnboundHoldsBack,
+    UnboundIsSetAside, UnsentPauses, WakeFollowers,
 };
 
 use crate::broker::not_connected;
@@ -11,13 +12,33 @@ use crate::options::millis;
 
 use super::Variant::{Broker, Competing, Distant, TwoRelays, Worker};
 use super::answers::{HOUR, SECOND, accept, bad_until, fail, in_millis, minutes, rate_limit, seconds};
-use super::system::{BROKER, Setup, System};
+use super::system::{BROKER, Setup, System, UNBOUND};
 use super::{Script, at_most};
 
 const DAY: Duration = Duration::from_hours(24);
 const STEPS: [&str; 3] = ["Created", "Paid", "Shipped"];
 
 pub(super) const SCRIPTS: &[Script] = &[
+    Script {
+        name: "20 aggregates begin with an event that has no subscriber",
+        setup: Setup { has_broker: true, ..Setup::INIT },
+        variants: &[],
+        run: |seed, setup| {
+            let mut system = System::new(seed, setup, bad_until(Duration::ZERO, fail()));
+            for aggregate in 0..20 {
+                system.commit_to(Some(aggregate), UNBOUND, "bad");
+                system.commit_to(Some(aggregate), BROKER, "good");
+            }
+            system.run(minutes(3));
+            let early = minutes(1).saturating_sub(system.wait("good", 0));
+            vec![early.as_secs(), system.wait("good", 100).as_secs(), system.dead_letters("bad")]
+        },
+        bounds: &[
+            at_most(0, "s before the end of the minute for the first follower", &[UnboundHoldsBack]),
+            at_most(65, "s of delay for the last follower", &[UnboundIsSetAside]),
+            at_most(0, "dead letters", &[]),
+        ],
+    },
     Script {
         name: "5,000 events in an outage of ten minutes",
         setup: Setup::INIT,

@@ -12,7 +12,7 @@ use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits, RouteTable, Rule, Template};
 use consign_core::time::Monotonic;
 
-use crate::broker::{confirmed, timed_out};
+use crate::broker::{confirmed, returned, timed_out};
 use crate::draw::Seeded;
 use crate::options::millis;
 use crate::queue::Queue;
@@ -24,6 +24,8 @@ use super::table::Table;
 const RECEIVER: &str = "app";
 /// The name of a broker, and the type of its events.
 pub const BROKER: &str = "broker";
+/// A type for that broker, to which nothing subscribes.
+pub const UNBOUND: &str = "broker.unbound";
 /// The round trips of a transaction before it takes effect, and again until the relay has its answer.
 const ROUND_TRIPS: u32 = 3;
 
@@ -78,13 +80,16 @@ impl Setup {
             key: Template::parse("{event_type}").expect("the template is valid"),
             retry: None,
         };
-        let mut rules = Vec::from_iter(self.has_broker.then(|| rule(BROKER, &broker)));
+        let mut rules = Vec::from_iter(self.has_broker.then(|| rule("broker*", &broker)));
         let names = [name.clone()].into_iter().chain(self.has_broker.then_some(broker)).collect();
         rules.extend(self.is_provider.then(|| rule("*", &name)));
 
         let mut routes = RouteTable::new(rules, names);
         if !self.is_provider {
             routes = routes.with_push_rule(rule("*", &name));
+        }
+        if self.has_broker && self.is_ordered {
+            routes = routes.with_separate_orders(Vec::new());
         }
         if self.limit.is_some() {
             routes.limit_push_attempts(RECEIVER, name.clone());
@@ -282,6 +287,7 @@ impl System {
         let input = match step {
             Step::Input(input) => input,
             Step::Transaction(command) => {
+                self.table.set_types_aside(now, engine.routes().set_aside_types());
                 let input = self.transact(command);
                 return self.schedule_in_database(relay, Step::Input(input));
             }
@@ -372,7 +378,11 @@ impl System {
             group: self.histories[row].group,
             luck: f64::from(self.draw.below_u32(1_000)) / 1_000.0,
         };
-        let (usual, outcome) = if is_broker { (millis(2), confirmed()) } else { (self.answer)(call) };
+        let (usual, outcome) = match (is_broker, publish.event.event_type.as_str()) {
+            (true, UNBOUND) => (millis(2), returned()),
+            (true, _) => (millis(2), confirmed()),
+            (false, _) => (self.answer)(call),
+        };
         // Quick calls vary by half of their duration.
         let duration = if usual < Duration::from_secs(1) {
             usual * (50 + self.draw.below_u32(100)) / 100

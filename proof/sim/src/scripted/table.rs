@@ -43,6 +43,8 @@ pub struct Table {
     /// The rows of each aggregate that are not SENT.
     unsent: HashMap<usize, BTreeSet<usize>>,
     watched: Vec<(Monotonic, usize)>,
+    /// The event types that have an order of their own.
+    set_aside: Vec<String>,
 }
 
 impl Row {
@@ -91,7 +93,18 @@ impl Table {
     }
 
     fn aggregate_of(&self, id: usize) -> impl Iterator<Item = usize> {
-        self.rows[id].aggregate.iter().flat_map(|aggregate| &self.unsent[aggregate]).copied()
+        let receiver = |id: usize| self.set_aside.iter().position(|it| *it == self.rows[id].event_type);
+        let unsent = self.rows[id].aggregate.iter().flat_map(|aggregate| &self.unsent[aggregate]);
+        unsent.copied().filter(move |other| receiver(*other) == receiver(id))
+    }
+
+    /// After a change, the next claim checks each postponed follower, as the store's periodic scan would.
+    pub fn set_types_aside(&mut self, now: Monotonic, types: &[String]) {
+        if self.set_aside != types {
+            self.set_aside = types.to_vec();
+            self.watched
+                .extend((0..self.rows.len()).filter(|id| self.rows[*id].was_postponed).map(|id| (now, id)));
+        }
     }
 
     fn page(&self, now: Monotonic, request: &ClaimRequest, limit: usize) -> Vec<usize> {

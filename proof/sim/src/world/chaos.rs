@@ -154,7 +154,7 @@ impl World {
         settings.held_bytes = other.held_bytes;
         settings.publish.deadline = millis(500 + self.draw.below(2_500));
         self.log.note(Actor::Relay(relay), "is reconfigured", None, 0);
-        let routes = super::relay::routes(self.options.destinations);
+        let routes = self.routes();
         self.feed(relay, Input::Reconfigure(Box::new(settings), routes));
     }
 

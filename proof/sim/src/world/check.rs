@@ -135,7 +135,7 @@ impl World {
         causes.into_iter().any(|fault| self.options.faults.may(fault))
     }
 
-    /// Checks I13: every earlier event of the aggregate is SENT or skipped.
+    /// Checks I13: every earlier event of the aggregate is SENT or skipped. In the default mode, its arrival is enough.
     pub(super) fn check_order(&mut self, number: usize) {
         let mut before = 0;
         let mut dead = 0;
@@ -146,7 +146,8 @@ impl World {
             // already sent or skipped may be NEW again after a replay or requeue.
             let skipped = skips && row.kind == RowKind::Malformed;
             let again = row.was_sent || (skips && row.was_passed);
-            if !(skipped || self.store.passed(row) || again) {
+            let has_arrived = row.copies > 0 && self.options.has_default_order();
+            if !(skipped || self.store.passed(row) || again || has_arrived) {
                 overtaken = Some(row.number);
             }
             before += 1;

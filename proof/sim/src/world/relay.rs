@@ -251,6 +251,11 @@ pub(super) fn destination(name: &DestinationName) -> usize {
 }
 
 impl World {
+    pub(super) fn routes(&self) -> RouteTable {
+        let routes = routes(self.options.destinations);
+        if self.options.has_default_order() { routes.with_separate_orders(Vec::new()) } else { routes }
+    }
+
     pub(super) fn start(&mut self, relay: usize) {
         if self.finishing || self.slots[relay].never_restart || self.slots[relay].alive() {
             return;
@@ -261,7 +266,7 @@ impl World {
         let incarnation = self.slots[relay].incarnation + 1;
         self.slots[relay] = Slot { incarnation, ..Slot::new(&settings) };
         let now = self.log.now;
-        self.slots[relay].engine = Some(Relay::new(settings, routes(self.options.destinations), draw, now));
+        self.slots[relay].engine = Some(Relay::new(settings, self.routes(), draw, now));
         for destination in 0..self.options.destinations {
             let delay = self.span(50);
             self.schedule(delay, Event::Reconnect { relay, incarnation, destination });

@@ -10,8 +10,7 @@ use crate::database::{Database, Kind};
 /// The usual average. Sending a row needs one write. In an outage, each of the two relays may also claim and release it once.
 const PER_ROW_MAX: u64 = 5;
 /// The average for rows that can be in flight during a fault. Each publish without a result costs a claim and a release.
-/// This allows four of them, and a new leader's claim before the row is sent. Under a leader, the rows of a late topic stay
-/// unwritten instead.
+/// This allows four of them, and a new leader's claim before the row is sent.
 const PER_INTERRUPTED_ROW_MAX: u64 = 10;
 /// The average for rows that are postponed. Five claims and releases need ten writes, waking the row one, and sending it
 /// two. The rest is for probes, and for the copy and the marker of a poller's row.
@@ -61,7 +60,7 @@ impl Writes {
 pub fn per_waiting_row_max(row: Row) -> u64 {
     if postpones_main_type(row) || matches!(row.fault, Fault::HandlerOutage | Fault::LongHandlers) {
         PER_POSTPONED_ROW_MAX
-    } else if row.fault.delays_topic() && row.has_leader() {
+    } else if row.fault.delays_topic() {
         PER_ROW_MAX
     } else {
         PER_INTERRUPTED_ROW_MAX

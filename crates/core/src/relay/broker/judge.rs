@@ -140,6 +140,7 @@ impl<D: RandomSource> Relay<D> {
             self.report(Report::Unroutable(event.id.clone(), name.clone(), why.clone()));
         }
 
+        self.chains.record_unroutable(&event.event_type);
         if self.routes.has_separate_orders() {
             self.unbound.record_failure(now, &publish, &why);
         }

@@ -10,11 +10,15 @@
 //! The event that is being published is the chain's *head*, and the others are its *followers*. Chains hold only
 //! this relay's rows. The store's claim guarantees that no earlier event is unfinished elsewhere.
 //!
+//! By default, a follower goes as soon as a broker has confirmed its head, so that a busy aggregate does not pay a
+//! transaction for each event. After a crash, the unsettled events are repeated in their order.
+//!
 //! The leader of a source table learns of a failure only when the row is settled, and may have read later rows of
 //! the aggregate by then. The aggregate is therefore *stalled*: its rows go back to the table unpublished, until
 //! the leader reads from the first pending row again (`rewind.rs`).
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::EventId;
@@ -35,6 +39,8 @@ const LOST_DELAY: Duration = Duration::from_secs(1);
 /// The store watches an aggregate for longer than this after it has postponed followers. So another relay needs to hear
 /// only of an older event's end.
 const WATCHED_AGE: Duration = Duration::from_secs(1);
+/// With more event types than this, each counts as confirmed.
+const CONFIRMED_TYPES_MAX: usize = 1_024;
 /// The `last_error` of a row that is released with an earlier event of its aggregate.
 pub const BEHIND: &str = "an earlier event of its aggregate is not SENT yet";
 const BEHIND_DEAD: &str = "an earlier event of its aggregate is DEAD";
@@ -68,6 +74,8 @@ pub(crate) struct Chains {
     finished: Vec<EventId>,
     /// Until then, the end of any event may concern followers that this relay has postponed.
     reports_all_until: Monotonic,
+    /// The event types that have been confirmed, and have not been unroutable since.
+    confirmed_types: Arc<BTreeSet<String>>,
 }
 
 impl Chains {
@@ -81,12 +89,34 @@ impl Chains {
             weight: 0,
             finished: Vec::new(),
             reports_all_until: Monotonic::default(),
+            confirmed_types: Arc::default(),
         }
     }
 
     /// Returns the events whose followers the next claim must wake, or `None` outside ordered mode.
     pub(crate) fn take_finished(&mut self) -> Option<Vec<EventId>> {
         matches!(self.order, Order::PerAggregate { .. }).then(|| std::mem::take(&mut self.finished))
+    }
+
+    pub(crate) fn has_finished(&self) -> bool {
+        !self.finished.is_empty()
+    }
+
+    /// Returns the value for [`ClaimRequest::confirmed_types`](crate::lease::ClaimRequest::confirmed_types).
+    pub(crate) fn confirmed_types(&self) -> Option<Arc<BTreeSet<String>>> {
+        (self.confirmed_types.len() < CONFIRMED_TYPES_MAX).then(|| Arc::clone(&self.confirmed_types))
+    }
+
+    pub(crate) fn record_confirmation(&mut self, event_type: &str) {
+        if self.confirmed_types.len() < CONFIRMED_TYPES_MAX && !self.confirmed_types.contains(event_type) {
+            Arc::make_mut(&mut self.confirmed_types).insert(event_type.into());
+        }
+    }
+
+    pub(crate) fn record_unroutable(&mut self, event_type: &str) {
+        if self.confirmed_types.contains(event_type) {
+            Arc::make_mut(&mut self.confirmed_types).remove(event_type);
+        }
     }
 
     /// Records that a claim has postponed followers.
@@ -248,6 +278,17 @@ impl Chains {
 }
 
 impl<D: RandomSource> Relay<D> {
+    /// Queues the result of a message that a broker has confirmed. Its follower waits for that write only with a stated mode,
+    /// or for a source table.
+    pub(crate) fn push_confirmed_message(&mut self, now: Monotonic, sent: Settlement) {
+        let goes_on = self.routes.has_separate_orders() && self.chains.has_follower(&sent);
+        let follower = if goes_on { self.chains.next(&sent) } else { None };
+        self.push_settlement(now, sent);
+        if let Some(follower) = follower {
+            self.route_claim(now, follower);
+        }
+    }
+
     pub(crate) fn start_next_in_chain(&mut self, now: Monotonic, finished: &Settlement) {
         let heads = self.chains.heads.len();
         if let Some(claim) = self.chains.next(finished) {
@@ -261,6 +302,7 @@ impl<D: RandomSource> Relay<D> {
     fn record_chain_end(&mut self, now: Monotonic, last: &Settlement) {
         let may_have_followers = !last.is_younger_than(WATCHED_AGE, now, self.settings.lease)
             || now < self.chains.reports_all_until
+            || self.backlog
             || self.routes.selects_types();
         if may_have_followers && !Safeguard::WakeFollowers.is_disabled_by_test() {
             self.chains.finished.push(last.id().clone());

@@ -16,6 +16,7 @@ use std::time::Duration;
 use crate::relay::destination::InFlight;
 use crate::relay::{Relay, Report};
 use crate::route::{DestinationName, RouteTable};
+use crate::safeguard::Safeguard;
 use crate::systemic::{SystemicFailure, SystemicFailureNote, scope};
 use crate::time::{Monotonic, RandomSource};
 
@@ -65,7 +66,9 @@ impl UnboundType {
     }
 
     fn is_due(&self, now: Monotonic) -> bool {
-        self.due_at.max(self.on_trial_until) <= now
+        let is_over = self.due_at.max(self.on_trial_until) <= now;
+        is_over && !Safeguard::UnboundIsSetAside.is_disabled_by_test()
+            || Safeguard::UnboundHoldsBack.is_disabled_by_test()
     }
 }
 

@@ -110,6 +110,7 @@ impl<D: RandomSource> Relay<D> {
         request.held_bytes = self.held_bytes();
         request.quotas = quotas;
         request.finished = self.chains.take_finished();
+        request.confirmed_types = self.chains.confirmed_types();
         self.claiming = true;
         self.claim_limit.record_request(now, limit);
         self.commands.push_back(Command::Claim(request));
@@ -138,7 +139,9 @@ impl<D: RandomSource> Relay<D> {
             self.settings.shortest_poll()
         };
         // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
-        self.claim_due = if claimed.more && progress > 0 { now } else { now.plus(self.poll) };
+        // A chain that has ended during this claim may have blocked some of its rows.
+        let may_find_rows = claimed.more && progress > 0 || self.chains.has_finished();
+        self.claim_due = if may_find_rows { now } else { now.plus(self.poll) };
         self.record_lanes(now, &claimed);
         if claimed.deferred > 0 {
             self.chains.record_postponement(now);

@@ -52,7 +52,13 @@ impl<D: RandomSource> Relay<D> {
             self.wake_route(key);
         }
 
-        self.push_settlement(now, publish.pending.confirmed(proof));
+        self.chains.record_confirmation(&publish.pending.event.event_type);
+        let sent = publish.pending.confirmed(proof);
+        if self.destinations[&publish.route.destination].policy.is_broker() {
+            self.push_confirmed_message(now, sent);
+        } else {
+            self.push_settlement(now, sent);
+        }
     }
 
     /// Settles an event that its destination will never accept.

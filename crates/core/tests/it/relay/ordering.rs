@@ -2,7 +2,7 @@
 
 use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
 use consign_core::outcome::{Outcome, Proof};
-use consign_core::ports::StoreError;
+use consign_core::ports::{Claimed, StoreError};
 use consign_core::relay::{DeadHead, Input, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits};
@@ -57,6 +57,53 @@ fn the_next_event_is_published_only_after_the_previous_one_is_settled() {
     harness.settle_all();
     assert_eq!(harness.relay.held(), 0);
     assert_eq!(harness.relay.totals().sent, 3);
+}
+
+/// A relay in ordered mode as the default.
+fn with_separate_orders() -> Harness {
+    let routes = routes(&["a"]).with_separate_orders(Vec::new());
+    Harness::with_routes(RelaySettings::ordered(DeadHead::Block), &routes)
+}
+
+#[test]
+fn by_default_the_next_event_is_published_once_the_broker_has_confirmed_the_previous_one() {
+    let mut harness = with_separate_orders();
+    harness.claimed((1..=4).map(|step| order("x", step)));
+
+    for (sent, next) in [("x1", "x2"), ("x2", "x3")] {
+        harness.complete(sent, confirmed());
+        assert_eq!(harness.in_flight_ids(), [next]);
+    }
+    harness.complete("x3", unroutable());
+
+    assert!(harness.in_flight_ids().is_empty());
+    assert_eq!(ids(&harness.settling()), ["x1", "x2", "x3", "x4"], "one write records the whole chain");
+}
+
+#[test]
+fn a_claim_is_told_the_types_that_were_confirmed_since_they_were_last_unroutable() {
+    let mut harness = with_separate_orders();
+
+    for (outcome, expected) in [(confirmed(), 1), (rejected("too large"), 1), (unroutable(), 0)] {
+        harness.publish_one(row("free", "a"), outcome);
+        harness.claimed([]);
+        harness.wait_for_claim();
+        let request = harness.claim_request();
+        assert_eq!(request.confirmed_types.expect("the types are few").len(), expected);
+        harness.feed(Input::Claimed(Claimed::default()));
+    }
+}
+
+#[test]
+fn a_chain_that_ends_during_a_claim_causes_another_claim_at_once() {
+    let mut harness = with_separate_orders();
+    harness.claimed_of_more([order("x", 1)]);
+    harness.complete("x1", confirmed());
+    harness.settle_all();
+
+    harness.claimed_of_more([]);
+
+    assert_eq!(harness.wait_for_claim(), millis(0));
 }
 
 #[test]

@@ -109,7 +109,13 @@ impl OrderedClaim {
         let quotas = request.quotas.as_deref();
         let wakes_followers =
             request.finished.is_some() && self.statements.wakes_at_end && self.leader_token.is_none();
-        let mut limits = Limits { quotas, wakes_followers, ..Limits::new(request.limit, request.bytes_max) };
+        let confirmed_types = request.confirmed_types.as_deref();
+        let mut limits = Limits {
+            quotas,
+            wakes_followers,
+            confirmed_types,
+            ..Limits::new(request.limit, request.bytes_max)
+        };
         self.wake_first_followers(session).await?;
         if self.has_large_rows {
             limits.page = limits.rows;
@@ -118,6 +124,9 @@ impl OrderedClaim {
         page.retain(|row| !skipped.contains(&row.head));
         page.truncate(limits.page);
         let full = page.len() >= limits.page;
+        if full && request.finished.is_some() {
+            self.watch.mark_brief_holds(&mut page);
+        }
         let mut chains = self.chains(session, &chains_wanted(&page, limits)).await?;
         for row in chains.values_mut().flatten().filter(|row| row.was_postponed && wakes_followers) {
             row.wait_micros = 0;
@@ -474,6 +483,7 @@ impl OrderedClaim {
             id,
             head,
             held: flag(2)?,
+            is_held_briefly: false,
             dead: flag(3)?,
             // A row without a due time is never due.
             wait_micros: row.get::<Option<i64>>(4)?.unwrap_or(micros(DEAD_DELAY)),

@@ -18,11 +18,12 @@
 //!
 //! A claim postpones only due events, so waking a follower never cuts short its own schedule, a backoff or a pause.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use consign_core::chain_plan::Waiting;
 use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -39,6 +40,10 @@ pub(super) const SHORT_DELAY_MAX: Duration = Duration::from_secs(32);
 const SCAN_INTERVAL: Duration = Duration::from_secs(15);
 const WATCH: Duration = Duration::from_millis(1_500);
 const PAGE_ROWS: u32 = 2_000;
+/// An aggregate's SENDING rows are slow once claims have seen the same follower wait for this long.
+const BRIEF_HOLD: Duration = Duration::from_millis(200);
+/// How long a claim remembers such a follower that it no longer sees.
+const HOLD_MEMORY: Duration = Duration::from_secs(2);
 
 /// The statements for marked postponements.
 #[derive(Debug)]
@@ -66,9 +71,23 @@ pub(super) struct FollowerWatch {
     /// Whether the last claim has postponed more followers than its page had. Further ones may still hide the newer events,
     /// so the next claim reads the newest rows.
     pub(super) has_found_crowd: AtomicBool,
+    /// When a claim first and last saw each head wait behind a SENDING row.
+    held_heads: Mutex<HashMap<String, (Instant, Instant)>>,
 }
 
 impl FollowerWatch {
+    /// Sets [`Waiting::is_held_briefly`] in the rows of a page.
+    pub(super) fn mark_brief_holds(&self, page: &mut [Waiting]) {
+        let now = Instant::now();
+        let mut heads = self.held_heads.lock().unwrap_or_else(PoisonError::into_inner);
+        for row in page.iter_mut().filter(|row| row.held) {
+            let (first_seen, last_seen) = heads.entry(row.head.clone()).or_insert((now, now));
+            *last_seen = now;
+            row.is_held_briefly = now - *first_seen < BRIEF_HOLD;
+        }
+        heads.retain(|_, (_, last_seen)| now - *last_seen < HOLD_MEMORY);
+    }
+
     pub(super) fn add(&self, heads: BTreeSet<String>) {
         let now = Instant::now();
         let checks = heads.into_iter().flat_map(|head| [(now, head.clone()), (now + WATCH, head)]);
