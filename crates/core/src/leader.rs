@@ -24,9 +24,6 @@ use crate::time::Monotonic;
 /// How long the leader claims rows after it has detected another writer.
 const CLAIM_FALLBACK: Duration = Duration::from_mins(1);
 
-/// How long a row that another transaction has locked is skipped.
-const LOCKED_ROW_SKIP: Duration = Duration::from_secs(1);
-
 /// The state of one relay in exclusive mode, whether it is the leader or a standby.
 #[derive(Debug)]
 pub struct Leader {
@@ -40,8 +37,6 @@ pub struct Leader {
     fallback_until: Monotonic,
     /// The rows that were fetched and are not settled yet, by id.
     held: HashMap<String, Tracked>,
-    /// The rows that another transaction had locked, and until when to skip each.
-    locked: HashMap<String, Monotonic>,
     /// The position in the table, once the leader reads by sequence. `record_expiry` moves it back to the start.
     reading: Option<sequence::ReadState>,
 }
@@ -89,15 +84,12 @@ pub enum FetchMode {
 impl Leader {
     /// Creates a standby. `held_max` is the most rows that any relay of this outbox holds.
     pub fn new(held_max: usize) -> Self {
-        let held = HashMap::new();
-        let locked = HashMap::new();
         Self {
             held_max,
             tenure: None,
             inherited: 0,
             fallback_until: Monotonic::default(),
-            held,
-            locked,
+            held: HashMap::new(),
             reading: None,
         }
     }
@@ -128,9 +120,8 @@ impl Leader {
         std::mem::replace(&mut self.fallback_until, now.plus(CLAIM_FALLBACK)) <= now
     }
 
-    /// Forgets the rows whose lease or skip has expired. Unlike the relay's sweep, this changes only memory.
-    /// Returns the number of due rows that the next query may have to skip.
-    pub fn sweep(&mut self, now: Monotonic) -> usize {
+    /// Forgets the rows whose lease has expired. Unlike the relay's sweep, this changes only memory.
+    pub fn sweep(&mut self, now: Monotonic) {
         for (_, expired) in self.held.extract_if(|_, row| row.held.until <= now) {
             if !expired.is_claimed() {
                 // The row has no result, so it may have been published. Other rows may become due before it, so
@@ -141,8 +132,6 @@ impl Leader {
                 reading.record_expiry();
             }
         }
-        self.locked.retain(|_, until| now < *until);
-        self.held.len() + self.locked.len()
     }
 
     /// Returns how to fetch the next rows.
@@ -156,18 +145,12 @@ impl Leader {
 
     /// Returns true if a due row may be fetched. Check before reading: its settle may commit at any time.
     pub fn is_free(&self, id: &str) -> bool {
-        let held = self.held.contains_key(id) && !Safeguard::HeldIsNotRead.is_disabled_by_test();
-        !held && !self.locked.contains_key(id)
+        !self.held.contains_key(id) || Safeguard::HeldIsNotRead.is_disabled_by_test()
     }
 
-    /// Returns the ids that are not [free](Self::is_free).
-    pub fn excluded(&self) -> impl Iterator<Item = &str> {
-        self.held.keys().chain(self.locked.keys()).map(String::as_str)
-    }
-
-    /// Skips a locked row for a second.
-    pub fn pass_by(&mut self, id: String, now: Monotonic) {
-        self.locked.insert(id, now.plus(LOCKED_ROW_SKIP));
+    /// Returns the ids of the held rows that are still NEW in the table.
+    pub fn unclaimed_ids(&self) -> impl Iterator<Item = &str> {
+        self.held.iter().filter(|(_, row)| !row.is_claimed()).map(|(id, _)| id.as_str())
     }
 
     /// Registers rows fetched under the leader lease `tenure`, and returns those that the engine may publish.
@@ -202,11 +185,9 @@ impl Leader {
     }
 
     /// Starts to track fetched rows, and counts them off the inherited ones. `more` says whether further rows
-    /// are due. If none is, only locked rows can still be inherited.
+    /// are due.
     fn track_rows(&mut self, rows: Vec<(String, Tracked)>, more: bool) {
-        // A suspended leader may keep its rows locked, no matter how many later rows are fetched.
-        let locked = self.locked.len().min(self.inherited);
-        self.inherited = if more { self.inherited.saturating_sub(rows.len()).max(locked) } else { locked };
+        self.inherited = if more { self.inherited.saturating_sub(rows.len()) } else { 0 };
         self.held.extend(rows);
     }
 
@@ -320,12 +301,12 @@ mod tests {
             let received = leader.receive(at(now), 7, (claimed, held));
 
             assert_eq!(received.malformed.iter().map(|one| one.id().as_str()).collect::<Vec<_>>(), kept);
-            assert_eq!(leader.sweep(at(now)), kept.len());
+            assert_eq!(leader.held.len(), kept.len());
         }
     }
 
     #[test]
-    fn takeover_claims_end_with_the_inherited_rows_but_wait_for_locked_ones() {
+    fn takeover_claims_end_with_the_inherited_rows_or_the_due_ones() {
         let mut counted = leader(true);
         fetch(&mut counted, rows(&["a", "b"], None), true);
         assert_eq!(counted.fetch_mode(at(0)), FetchMode::Inherit);
@@ -333,13 +314,8 @@ mod tests {
         assert_eq!(counted.fetch_mode(at(0)), FetchMode::Read);
 
         let mut short = leader(true);
-        short.pass_by("locked".into(), at(0));
         fetch(&mut short, rows(&["a"], None), false);
-        assert_eq!((short.sweep(at(0)), short.fetch_mode(at(0))), (2, FetchMode::Inherit));
-        assert!(!short.is_free("locked"));
-        assert_eq!(short.sweep(at(1)), 1);
-        fetch(&mut short, rows(&["locked"], None), false);
-        assert_eq!(short.fetch_mode(at(1)), FetchMode::Read);
+        assert_eq!(short.fetch_mode(at(0)), FetchMode::Read);
     }
 
     #[test]
@@ -348,7 +324,10 @@ mod tests {
             let mut leader = leader(false);
             fetch(&mut leader, rows(&["a"], checksum), false);
 
-            assert_eq!((leader.sweep(at(29)), leader.sweep(at(30))), (1, 0));
+            leader.sweep(at(29));
+            assert!(!leader.is_idle());
+            leader.sweep(at(30));
+            assert!(leader.is_idle());
             assert_eq!(leader.fetch_mode(at(30)), taking);
         }
     }

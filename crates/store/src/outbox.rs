@@ -339,7 +339,7 @@ impl<D: Backend> OutboxStore for Outbox<D> {
 
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         let prepared = self.prepared().await?;
-        let claiming = claim::claim(&self.shared, Arc::clone(&prepared), request);
+        let claiming = claim::claim(&self.shared, Arc::clone(&prepared), request, claim::Claimant::default());
         let result = self.unless_idle(&prepared.idle_poll, claiming).await;
         // Without its index, a claim on MySQL sorts whole payloads and can run out of sort memory. That is reported
         // as a schema error, so let the next claim sort without the payloads.

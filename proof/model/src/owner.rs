@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `TakeOver`, `LeaseIsFree` | `owner_change.sql` |
 //! | `Expire` | the lease expires, for the leader no later than for the database; the leader's pending work continues, as after a pause |
-//! | `Read`, `SkipsLocked` | `leader_read.sql` and `leader_lock.sql` |
+//! | `Read`, `SkipsLocked` | `sequence_read.sql` and `leader_lock.sql` |
 //! | `FirstClaims`, `TakeOthers` | `FetchMode::Inherit` (`core/src/leader.rs`): a new leader claims its first rows, which may be other events |
 //! | `Claim`, `Admits` | `LeaderLease::admit` (`store/src/outbox/relay/leader_lease.rs`) |
 //! | `Write`, `StillNew`, `Checksum` | `leader_sent.sql` and the `unclaimed` line of `claim_mark.sql`, which lock the row |

@@ -289,11 +289,7 @@ impl OutboxStore for RelayOutbox {
     }
 
     fn suits_large_batches(&self) -> bool {
-        // A leader that does not read in sequence has no position to continue from. Each of its queries must
-        // exclude all rows that it already holds, so larger batches make its claims slower.
-        let has_cheap_claims =
-            matches!(self, Self::Competing(_)) || self.source_outbox().is_some() || self.reads_in_sequence();
-        has_cheap_claims && self.table().suits_large_batches()
+        !matches!(self, Self::Ordered(..)) && self.table().suits_large_batches()
     }
 }
 

@@ -2,30 +2,30 @@
 //! the publish.
 //!
 //! The relay engine still sees ordinary claims and settles. `sequence` reads the rows of a table with the order index,
-//! `take` those of any other table, and `unclaimed` settles them. `relay/leadership.rs` elects the leader.
+//! and `unclaimed` settles them. The rows of a retry table get ordinary claims. `relay/leadership.rs` elects the leader.
 //!
 //! An *unclaimed* row stays NEW while it is published, and the leader remembers its checksum to detect a change. If
 //! there are signs of another writer, the leader falls back to real claims for a minute. The *order index* lists
 //! the NEW rows by `sequence`; see `order_index.rs`.
 
 mod sequence;
-mod take;
 pub(super) mod unclaimed;
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use consign_core::event::EventId;
+use consign_core::leader::{FetchMode, Held};
 use consign_core::lease::LeaseToken;
 use consign_core::lease::{ClaimRequest, Renewal};
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
-use consign_core::settle::{SettleBatch, Settled};
+use consign_core::settle::{SettleBatch, Settled, Settlement};
 use consign_core::time::Monotonic;
 use futures_util::FutureExt;
 
 use super::Outbox;
 use super::prepared::Prepared;
-use super::relay::lanes::LaneStatement;
+use super::relay::claim::{Claimant, claim};
 use super::relay::leader_lease::LeaderLease;
 use super::relay::leadership::Leadership;
 use super::relay::settle;
@@ -47,22 +47,12 @@ pub struct ExclusiveOutbox<D = Database> {
     leadership: Arc<Leadership>,
     /// A cache, which is rebuilt whenever the outbox has read its table definition again.
     table: Arc<Mutex<Option<Arc<LeaderTable>>>>,
-    schedule: Arc<tokio::sync::Mutex<ClaimSchedule>>,
+    /// When a standby next checks the leader lease even if no event is due.
+    next_idle_takeover: Arc<tokio::sync::Mutex<Monotonic>>,
     /// The source outbox, if this outbox is its retry table. It is only kept here for [`Self::append_only`].
     source: Option<Arc<SourceOutbox<D>>>,
     /// A retry table is never read by sequence, because the source table's leader handles the returned rows.
     is_retry_table: bool,
-}
-
-/// When claims take their occasional extra steps.
-#[derive(Debug, Default)]
-struct ClaimSchedule {
-    /// The time of the next check for claims by other relays.
-    next_other_relays_check: Monotonic,
-    /// When a standby next checks the leader lease even if no event is due.
-    next_idle_takeover: Monotonic,
-    /// Until then, rows are fetched in a transaction that can claim them.
-    locks_until: Monotonic,
 }
 
 /// The table's definition, and the leader's statements for it.
@@ -70,17 +60,8 @@ struct ClaimSchedule {
 pub(super) struct LeaderTable {
     prepared: Arc<Prepared>,
     leader_lease: LeaderLease,
-    /// Selects due ids, with a full scan (0) or from the *bookmark* (1), where the last read ended; see
-    /// `relay/bookmark.rs`.
-    select_ids: [Sql; 2],
-    /// Like `select_ids`, for a request with quotas.
-    select_lanes: LaneStatement,
     /// Locks the listed rows, and reads them with their checksums.
     lock_rows: Sql,
-    /// Like `select_ids`, but reads whole rows.
-    select_rows: [Sql; 2],
-    /// Finds claims by other relays.
-    other_claims: Sql,
     /// Claims the listed rows.
     mark_sending: Sql,
     /// Marks unclaimed rows SENT, or deletes them.
@@ -103,7 +84,7 @@ impl<D: Backend> Outbox<D> {
             outbox: self,
             leadership,
             table: Arc::default(),
-            schedule: Arc::default(),
+            next_idle_takeover: Arc::default(),
             source: None,
             is_retry_table: true,
         }
@@ -162,11 +143,11 @@ impl<D: Backend> ExclusiveOutbox<D> {
             return self.outbox.claim(request).await;
         }
 
-        let mut schedule = self.schedule.lock().await;
+        let mut next_idle_takeover = self.next_idle_takeover.lock().await;
         let now = self.leadership.now();
-        let is_takeover_due = self.leadership.token().is_none() && now >= schedule.next_idle_takeover;
+        let is_takeover_due = self.leadership.token().is_none() && now >= *next_idle_takeover;
         if is_takeover_due {
-            schedule.next_idle_takeover = now.plus(IDLE_TAKEOVER_INTERVAL);
+            *next_idle_takeover = now.plus(IDLE_TAKEOVER_INTERVAL);
         }
 
         let taking = async {
@@ -180,7 +161,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
                     .boxed()
                     .await
             } else {
-                take::take(self, table, request, token, &mut schedule).await
+                self.claim_by_due_time(&table, request, token).await
             };
             self.outbox.reset_if_stale(taken)
         };
@@ -191,6 +172,33 @@ impl<D: Backend> ExclusiveOutbox<D> {
         } else {
             self.outbox.unless_idle(&table.prepared.idle_poll, taking).await
         }
+    }
+
+    /// Claims rows as a competing relay would, and registers them with the leader.
+    async fn claim_by_due_time(
+        &self,
+        table: &LeaderTable,
+        request: ClaimRequest,
+        leader_token: u128,
+    ) -> Result<Claimed, StoreError> {
+        let now = self.leadership.now();
+        let claimant = {
+            let mut leader = self.leadership.leader();
+            leader.sweep(now);
+            Claimant {
+                leader_token: Some(leader_token),
+                unclaimed: leader.unclaimed_ids().map(String::from).collect(),
+                may_repeat: leader.fetch_mode(now) == FetchMode::Inherit,
+            }
+        };
+        let held = Held { token: request.token().bits(), until: now.plus(request.length), checksum: None };
+
+        let claimed = claim(&self.outbox.shared, Arc::clone(&table.prepared), request, claimant).await?;
+
+        let publishable = claimed.claims.iter().map(|claim| &claim.event().id);
+        let ids = publishable.chain(claimed.malformed.iter().map(Settlement::id));
+        let rows = ids.map(|id| (id.as_str().to_owned(), held)).collect();
+        Ok(self.leadership.leader().receive(self.leadership.now(), leader_token, (claimed, rows)))
     }
 
     /// Extends the leases of claimed rows, and the time for which the leader holds unclaimed ones.
@@ -293,19 +301,14 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let shape = &prepared.shape;
         let keeps_order = prepared.order_index.keeps_order() && !self.is_retry_table;
         let render = |file, further: &[(Flag, bool)]| {
-            let flags =
-                prepared.table_flags().chain([(Flag::UNCLAIMED, true), (Flag::IN_SEQUENCE, keeps_order)]);
+            let flags = prepared.table_flags().chain([(Flag::UNCLAIMED, true), (Flag::IN_SEQUENCE, true)]);
             Sql::with_flags(dialect, file, names, shape, flags.chain(further.iter().copied()))
         };
         let text = |file| render(file, &[]);
 
         let table = LeaderTable {
             leader_lease,
-            select_ids: [sql::LEADER_SELECT, sql::LEADER_RESUME].map(text),
-            select_lanes: LaneStatement::default(),
             lock_rows: text(sql::LEADER_LOCK),
-            select_rows: [false, true].map(|resumes| render(sql::LEADER_READ, &[(Flag::RESUMES, resumes)])),
-            other_claims: text(sql::OWNER_RIVALS),
             mark_sending: text(sql::CLAIM_MARK),
             mark_sent: text(if prepared.deletes_sent { sql::LEADER_DELETE } else { sql::LEADER_SENT }),
             in_sequence: keeps_order.then(|| Arc::new(sequence::SequenceStatements::new(render))),
@@ -316,13 +319,6 @@ impl<D: Backend> ExclusiveOutbox<D> {
             && let Some(warning) = prepared.order_index.warning(dialect, self.outbox.mapping())
         {
             tracing::warn!(table = warning.subject, fix = warning.fix, "{}", warning.text);
-        }
-        if !prepared.claims_whole && !keeps_order && !dialect.locks_all {
-            tracing::warn!(
-                relay = self.leadership.relay,
-                "the leader claims every row, because the table does not allow reading rows in one query: \
-                 see docs/operations/performance.md"
-            );
         }
 
         Ok(Arc::clone(cached().insert(Arc::new(table))))

@@ -90,11 +90,7 @@ impl<D: Backend> Outbox<D> {
             // Turn on the requested options, and those that follow from the columns of the statement's
             // tables.
             let mut present: BTreeSet<String> = options.iter().map(|&option| option.into()).collect();
-            // In exclusive mode, the leader sets `in_sequence` if the outbox has the order index. List what it
-            // runs.
-            let runs_in_leader =
-                needed == Some("order_index") || [sql::LEADER_SENT, sql::LEADER_DELETE].contains(&file);
-            present.extend(enabled_flags([(Flag::IN_SEQUENCE, runs_in_leader && exists("order_index"))]));
+            present.extend(enabled_flags([(Flag::IN_SEQUENCE, needed == Some("order_index"))]));
 
             let mut rendering = dialect.rendering();
             for (&table, found) in tables.iter().filter(|(table, _)| words.contains(table)) {

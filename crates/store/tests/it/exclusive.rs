@@ -22,8 +22,7 @@ on_every_server!(
     no_other_relay_claims_rows_until_the_leader_has_left,
     a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_duplicates,
     a_row_that_was_changed_while_it_was_held_is_not_settled,
-    a_leader_that_was_idle_skips_a_locked_row_until_it_is_free,
-    a_leader_claims_alongside_a_relay_that_ignores_the_leader_lease,
+    a_leader_without_the_order_index_claims_its_rows,
     every_spelling_of_a_table_has_the_same_lease,
     a_leader_of_format_9_hands_over_whatever_its_second_lease_row_says,
     the_order_index_gives_due_rows_of_any_size_by_sequence_without_a_write,
@@ -34,10 +33,9 @@ on!(postgres: the_plan_of_a_read_of_an_empty_table_still_suits_it_when_it_has_gr
 
 const HOUR: Duration = Duration::from_hours(1);
 
+/// Creates an outbox with the order index, and an event for each word of `ids`.
 async fn site(place: Place, ids: &str) -> Site {
-    let site = Site::migrated(place).await;
-    site.insert_all(&ids.split(' ').collect::<Vec<_>>()).await;
-    site
+    site_with_order(place, &ids.replace(' ', "")).await
 }
 
 async fn relay(site: &Site, on_sent: OnSent) -> ExclusiveOutbox {
@@ -73,8 +71,7 @@ async fn a_leader_writes_only_when_it_settles(place: Place) {
         let site = site(place, "a b c").await;
         let late = site.hold("INSERT INTO outbox_event (event_id, event_type, available_at) VALUES ('0', 'T', CURRENT_TIMESTAMP(6) - INTERVAL '1' HOUR)").await;
         let owner = relay(&site, on_sent).await;
-        let [a, b] = take(&owner, 2).await.try_into().unwrap();
-        let [c] = take(&owner, 2).await.try_into().unwrap();
+        let [a, b, c] = take_pages(&owner, 3).await.try_into().unwrap();
         assert_eq!(rows(&site).await, "NEW0 NEW0 NEW0");
 
         let batch =
@@ -153,35 +150,29 @@ async fn a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_du
     let paused = relay(&site, OnSent::Keep).await;
     let next = relay(&site, OnSent::Keep).await;
     let [a, b] = take(&paused, 2).await.try_into().unwrap();
-    // Lock a row as a settle in progress would.
-    let settling = site.hold("UPDATE outbox_event SET status = 'SENT' WHERE event_id IN ('a', 'b')").await;
     site.run("UPDATE consign_partition SET lease_until = CURRENT_TIMESTAMP(6)").await;
 
-    assert_eq!(names(&take(&next, 4).await), "c*d*");
+    assert_eq!(names(&take_pages(&next, 4).await), "a*b*cd");
 
-    settling.release().await;
     for settlement in [sent(a), b.dead("late")] {
         let batch = SettleBatch { settlements: vec![settlement], repeat: false };
         assert_eq!(paused.settle(&batch).await.unwrap(), [Fenced]);
     }
-    assert_eq!(rows(&site).await, "NEW0 NEW0 SENDING1 SENDING1");
+    assert_eq!(rows(&site).await, "SENDING1 SENDING1 NEW0 NEW0");
     paused.hold().await.unwrap();
     assert_eq!(names(&take(&paused, 4).await), "");
-    eventually(HOUR / 60, || async { names(&take(&next, 1).await) == "a*" }).await;
 }
 
-async fn a_leader_that_was_idle_skips_a_locked_row_until_it_is_free(place: Place) {
+async fn a_leader_without_the_order_index_claims_its_rows(place: Place) {
     let site = Site::migrated(place).await;
-    let owner = relay(&site, OnSent::Keep).await;
-    for _ in 0..5 {
-        assert_eq!(names(&take(&owner, 9).await), "");
-    }
     site.insert_all(&["a", "b", "c"]).await;
-    assert_eq!(names(&take(&owner, 1).await), "a");
+    let owner = relay(&site, OnSent::Keep).await;
     let lock = site.hold("UPDATE outbox_event SET last_error = 'edited' WHERE event_id = 'b'").await;
 
-    assert_eq!(names(&take(&owner, 9).await), "c");
+    let held = all_sent(take(&owner, 9).await);
 
+    assert_eq!(rows(&site).await, "SENDING1 NEW0 SENDING1");
+    assert_eq!(owner.settle(&held).await.unwrap(), [Applied; 2]);
     lock.release().await;
     eventually(HOUR / 60, || async { names(&take(&owner, 9).await) == "b" }).await;
 }
@@ -212,17 +203,6 @@ async fn a_row_that_was_changed_while_it_was_held_is_not_settled(place: Place) {
     assert_eq!(owner.settle(&held).await.unwrap(), [&[Fenced; 10][..], &[Applied]].concat());
 
     assert_eq!(rows(&site).await, format!("DISCARDED0{}", " NEW0".repeat(9)));
-}
-
-async fn a_leader_claims_alongside_a_relay_that_ignores_the_leader_lease(place: Place) {
-    let site = site(place, "a b").await;
-    assert_eq!(names(&site.outbox().await.claim(request(1)).await.unwrap().claims), "a");
-    let owner = relay(&site, OnSent::Keep).await;
-
-    let held = all_sent(take(&owner, 9).await);
-
-    assert_eq!(rows(&site).await, "SENDING1 SENDING1");
-    assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
 }
 
 /// Returns a relay whose config qualifies the table with its database or schema, and the qualified name.

@@ -63,15 +63,7 @@ impl SimStore {
         lasts
     }
 
-    /// Returns true if a relay other than the leader holds an unexpired claim.
-    pub fn has_competing_claims(&self, now: Monotonic, owner: &Leader) -> bool {
-        let now = self.clock(now);
-        let own = owner.claims();
-        let lasting = self.rows.iter().filter(|row| row.status == Status::Sending && now < row.locked_until);
-        lasting.filter_map(|row| row.token).any(|token| !own.contains(&token))
-    }
-
-    /// Fetches rows for a leader. Returns `None` if a row needs a claim and another relay is now the leader.
+    /// Claims rows for the leader of a table without the order index. Returns `None` if another relay is now the leader.
     pub(crate) fn fetch(
         &mut self,
         log: &mut RunLog,
@@ -81,14 +73,9 @@ impl SimStore {
     ) -> Option<Taken> {
         let now = self.clock(log.now);
         owner.sweep(log.now);
-        for row in self.rows.iter().filter(|row| row.locked && self.is_due(row, now)) {
-            if owner.is_free(&row.number.to_string()) {
-                owner.pass_by(row.number.to_string(), log.now);
-            }
-        }
-        let plan = self.plan_freely(log, now, request, |row| owner.is_free(&row.number.to_string()));
+        let plan = self.plan_freely(log, now, request, |_| true);
         let taking = owner.fetch_mode(log.now);
-        let held = self.hold(log, request, &plan.rows, taking, leader_token)?;
+        let held = self.hold(log, request, &plan.rows, FetchMode::Claim, leader_token)?;
         Some((self.build_claims(log, request, plan, taking == FetchMode::Inherit), held))
     }
 

@@ -147,9 +147,6 @@ impl World {
             };
         }
 
-        if self.store.has_competing_claims(now, owner) && owner.record_foreign_writer(now) {
-            self.log.met.meet(Met::OwnerMetRival);
-        }
         let (claimed, held) = self.store.fetch(&mut self.log, request, owner, leader_token)?;
         *taken = Some((leader_token, TakenRows::ByDueTime(held)));
         Some(claimed)

@@ -1,5 +1,5 @@
 //! Fetches the rows for the leader in exclusive mode, in the order of their `sequence`. The table must have the
-//! *order index*, which lists its NEW rows in that order; `take.rs` serves all other tables.
+//! *order index*, which lists its NEW rows in that order.
 //!
 //! Each request of the relay engine reads one page without locks. Usually the engine gets that page as it is, and
 //! the rows stay NEW. If a row may be locked, has a large payload or needs a claim, a transaction locks the page's
@@ -9,6 +9,7 @@
 //! one scan of the due rows, and its *horizon* is the sequence at which it ends. A *stray claim* is a SENDING row
 //! that this leader has not claimed.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Instant;
@@ -21,7 +22,6 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use super::LeaderTable;
-use super::take::lock_due_rows;
 use super::unclaimed::UnclaimedKey;
 use crate::driver::database::{Database, LONG_LIST, Purpose};
 use crate::driver::rendered::Sql;
@@ -296,7 +296,7 @@ impl SequenceFetch {
         let wanted: Vec<&SequencedRow> =
             page.rows.iter().filter(|row| !self.must_skip(row, rejected)).collect();
         let ids: Vec<&str> = wanted.iter().map(|row| row.due.id.as_str()).collect();
-        let mut current = lock_due_rows(session, &self.table, &self.leadership, &ids).await?;
+        let mut current = self.lock_due_rows(session, &ids).await?;
         let locked_by_others: Vec<i64> =
             wanted.iter().filter(|row| !current.contains_key(&row.due.id)).map(|row| row.sequence).collect();
 
@@ -327,6 +327,23 @@ impl SequenceFetch {
 
         let fetched = self.hand_over(session, &page.read, rows, page.more || awaited.is_some()).await?;
         Ok(Fetched { last: before_awaited.last().map(|row| row.sequence), skipped, ..fetched })
+    }
+
+    /// Locks the listed rows that are still due and unlocked. Returns them by id, with their checksums.
+    async fn lock_due_rows(
+        &self,
+        session: &mut Session<'_>,
+        ids: &[&str],
+    ) -> Result<HashMap<String, (DueRow, i64)>, UnitError> {
+        let prepared = &*self.table.prepared;
+        let select = query(&self.table.lock_rows).list("ids", prepared.ids.bind_all(ids.iter().copied()));
+        let mut rows = HashMap::with_capacity(ids.len());
+        for row in select.fetch_all(session).await? {
+            if let Some(due) = DueRow::read(&row, prepared)? {
+                rows.insert(due.id.clone(), (due, row.get("checksum")?));
+            }
+        }
+        Ok(rows)
     }
 
     /// Claims the rows that need it, and converts all of them for the engine.

@@ -38,21 +38,17 @@ pub(super) struct UnclaimedKey<'r> {
 impl LeaderTable {
     /// Binds `rows` to a statement that finds them with `@is_leaders_row`, and returns the queries to run.
     ///
-    /// Rows are found by sequence if the leader reads by sequence and the database binds arrays, and otherwise by
-    /// id.
+    /// Rows are found by sequence if the database binds arrays, and otherwise by id.
     pub(super) fn bind_rows(
         &self,
         statement: impl Fn() -> Query,
         mut rows: Vec<UnclaimedKey<'_>>,
     ) -> Vec<Query> {
-        if self.in_sequence.is_some() && self.mark_sent.dialect().arrays {
+        if self.mark_sent.dialect().arrays {
             let statement = statement().list("sequences", rows.iter().map(|row| row.sequence));
             return vec![statement.list("checksums", rows.iter().map(|row| row.checksum))];
         }
         rows.sort_unstable_by_key(|row| row.id);
-        if self.in_sequence.is_none() {
-            return vec![self.bind_ids(statement(), &rows)];
-        }
         // `Query::list` would split a large batch into many more statements. `cases` never splits or pads, so both
         // are done here. Padding limits the number of different prepared statements.
         let bind = |rows: &[UnclaimedKey<'_>]| {

@@ -38,20 +38,31 @@ use crate::outbox::row::StoredRow;
 use crate::sql::{CLAIM_RESUME, CLAIM_SELECT};
 use crate::table::numbers::{count, micros};
 
+/// What a leader adds to a claim.
+#[derive(Debug, Default)]
+pub(in crate::outbox) struct Claimant {
+    pub(in crate::outbox) leader_token: Option<u128>,
+    /// The ids of the rows that the leader is publishing although they are NEW.
+    pub(in crate::outbox) unclaimed: BTreeSet<String>,
+    /// Whether the previous leader may have published the rows without a trace.
+    pub(in crate::outbox) may_repeat: bool,
+}
+
 /// Runs a claim in one transaction, and returns its rows only after COMMIT.
 pub(in crate::outbox) fn claim(
     outbox: &Arc<OutboxState>,
     prepared: Arc<Prepared>,
     request: ClaimRequest,
+    claimant: Claimant,
 ) -> BoxFuture<'_, Result<Claimed, StoreError>> {
     Box::pin(async move {
-        let request = Arc::new(request);
+        let inputs = Arc::new((request, claimant));
         let transaction = |skipped: SkippedIds| {
-            let request = Arc::clone(&request);
+            let inputs = Arc::clone(&inputs);
             let state = Arc::clone(outbox);
             let table = Arc::clone(&prepared);
             let claiming = outbox.database.transact(prepared.claim_purpose, move |session| {
-                async move { claim_in(session, &state, &table, &skipped, &request).await }.boxed()
+                async move { claim_in(session, &state, &table, &skipped, &inputs.0, &inputs.1).await }.boxed()
             });
             // The transaction moves the bookmark before it commits, so after a failure the bookmark may be past
             // rows that are still due.
@@ -68,9 +79,11 @@ async fn claim_in(
     prepared: &Arc<Prepared>,
     skipped: &BTreeSet<String>,
     request: &ClaimRequest,
+    claimant: &Claimant,
 ) -> Result<Claimed, UnitError> {
     let OutboxState { bookmark, record_lookups, .. } = outbox;
-    let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
+    let left_out = skipped.len() + claimant.unclaimed.len();
+    let limit = request.limit.saturating_add(u32::try_from(left_out).unwrap_or(u32::MAX));
     let found = if let Some(quotas) = &request.quotas {
         let render = |file, flags: &[_]| prepared.render(file, flags.iter().copied());
         let lanes = LaneQuery { quotas, file: CLAIM_SELECT, render: &render, limit };
@@ -85,7 +98,8 @@ async fn claim_in(
     let mut check = request.quota_check();
     for row in found {
         let Some(candidate) = DueRow::read(&row, prepared)? else { continue };
-        if !skipped.contains(&candidate.id) && listed < request.limit {
+        let is_left_out = skipped.contains(&candidate.id) || claimant.unclaimed.contains(&candidate.id);
+        if !is_left_out && listed < request.limit {
             listed += 1;
             due.extend(is_within_quota(&mut check, request, &row)?.then_some(candidate));
         }
@@ -111,8 +125,8 @@ async fn claim_in(
     failpoint::pass("claim.after_select");
     let ids = due.iter().map(|row| row.id.clone()).collect::<Vec<_>>();
     let lookup = record_lookups.start_early(prepared, &ids);
-    mark(session, prepared, request, &ids, None).await?;
-    let claimed = into_claims(session, prepared, request, due, false).await?;
+    mark(session, prepared, request, &ids, claimant.leader_token).await?;
+    let claimed = into_claims(session, prepared, request, due, claimant.may_repeat).await?;
     if let Some(lookup) = lookup {
         record_lookups.keep_early(lookup, &claimed.claims);
     }
@@ -120,7 +134,7 @@ async fn claim_in(
 }
 
 /// Counts a selected row against the request's quotas. Only the query of a request with quotas returns its lane.
-pub(in crate::outbox) fn is_within_quota(
+fn is_within_quota(
     check: &mut QuotaCheck<'_>,
     request: &ClaimRequest,
     row: &Row,
@@ -218,7 +232,7 @@ impl DueRow {
     }
 
     /// Returns the row's position in claim order, for the bookmark.
-    pub(in crate::outbox) fn place(&self) -> Option<ClaimPosition> {
+    fn place(&self) -> Option<ClaimPosition> {
         let available_at = self.available_at.clone()?;
         Some(ClaimPosition { available_at, event_id: self.id.clone() })
     }

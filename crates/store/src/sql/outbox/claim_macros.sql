@@ -116,12 +116,10 @@ due."event_id" AS event_id,
 -- @define is_leaders_row
 "event_id" IN (:ids)
 
--- The leader's read must either skip the rows that another transaction has locked, or flag them.
+-- Flags the rows of the leader's read that another transaction may have locked, if the database shows that.
 
 -- @define may_be_locked
 FALSE
--- @define unless_flagged_skip_locked
-@skip_locked
 
 -- The public form of an id that is not binary, for the attempt log.
 

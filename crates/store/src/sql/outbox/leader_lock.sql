@@ -1,5 +1,5 @@
 -- Purpose: reads the listed events that are still due for the leader (exclusive mode), each with its checksum.
--- Needs: consign_partition
+-- Needs: order_index
 -- Locks: rows by id ascending, without waiting.
 -- Index: the key on the id.
 -- Guards: SKIP LOCKED, since the previous leader may be settling a locked row; see owner_select.sql.

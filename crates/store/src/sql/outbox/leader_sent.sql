@@ -1,5 +1,5 @@
 -- Purpose: marks events as SENT that the leader published without claiming them (exclusive mode).
--- Needs: consign_partition
+-- Needs: order_index
 -- Locks: rows by key ascending, then their index entries.
 -- Index: the key on the id or on `sequence`.
 -- Guards: the rows must still be NEW and have unchanged checksums.

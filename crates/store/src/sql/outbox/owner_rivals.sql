@@ -1,5 +1,4 @@
--- Purpose: returns the tokens of live claims, so that the leader can detect relays that ignore its lease.
--- Needs: consign_partition
+-- Purpose: returns the tokens of live claims, which show that a relay is running.
 -- Locks: none.
 -- Index: the SENDING range of the pending index.
 SELECT DISTINCT @text(@token) AS token

@@ -528,8 +528,6 @@ async fn ids_are_found_by_their_index(place: Place) {
             let usable = !(place == Place::File
                 && (sql.contains("@checksum") || sql.contains("consign_sent_by"))
                 || place == Place::MARIADB && name == "ordered_chains");
-            // This statement lists the ids that it does not read.
-            let usable = usable && name != "leader_read";
             (usable && sql.contains("outbox_events"))
                 .then(|| (name, statement, sql[..at].matches('?').count()))
         });

@@ -43,7 +43,7 @@ const INDEXED: [(&str, &str); 9] = [
     (
         "idx_pending",
         "claim_edge claim_select dead_event_select event_count event_edge event_find \
-         idle_poll leader_read leader_select outbox_expired \
+         idle_poll outbox_expired \
          outbox_pending outbox_sample outbox_status postponed_page sent_page sweep_select untaken_word \
          sent_newest sent_outcome sent_range sent_range_count sent_range_last waiting_headers waiting_page",
     ),

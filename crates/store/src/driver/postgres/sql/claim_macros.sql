@@ -41,17 +41,13 @@ CAST({value} AS TEXT) COLLATE "C"
 -- Consecutive numbers are found faster than random ids.
 
 -- @define is_leaders_row
--- ? !in_sequence: "event_id" IN (:ids)
--- ? in_sequence: "sequence" IN (:sequences)
+"sequence" IN (:sequences)
 
 -- A row lock is a write, and its COMMIT waits for the disk. But every lock, update and delete sets xmax (manual, System
--- Columns), so a row whose xmax is 0 has no lock. A view has no system columns.
+-- Columns), so a row whose xmax is 0 has no lock.
 
 -- @define may_be_locked
--- ? !view: due.xmax <> '0'
--- ? view: FALSE
--- @define unless_flagged_skip_locked
--- ? view: @skip_locked
+due.xmax <> '0'
 
 -- Only a timestamp without a time zone needs a conversion. AT TIME ZONE reads the sign of an offset as POSIX does, unless the
 -- offset is an interval.

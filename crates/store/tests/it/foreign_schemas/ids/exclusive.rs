@@ -14,10 +14,6 @@ on_every_server!(a_leader_works_with_every_id_type);
 async fn a_leader_works_with_every_id_type(place: Place) {
     for form in Form::all(place) {
         let shop = Shop::open(place, form).await;
-        // On MySQL, the leader reads whole rows without claiming them only if the index has this name.
-        if place != Place::Postgres {
-            shop.site.run("ALTER TABLE outbox_events RENAME INDEX idx_outbox_pending TO idx_pending").await;
-        }
         shop.insert(EVENTS, 7).await;
         let owner = shop.outbox.clone().exclusive("ada".into(), Duration::from_hours(1), EVENTS);
         let count = async |status: &str| {
@@ -26,7 +22,7 @@ async fn a_leader_works_with_every_id_type(place: Place) {
 
         let mut claims = owner.claim(request(290)).await.unwrap().claims;
         claims.extend(owner.claim(request(290)).await.unwrap().claims);
-        assert_eq!((claims.len(), count("NEW").await), (EVENTS, 300), "{form:?}");
+        assert_eq!((claims.len(), count("SENDING").await), (EVENTS, 300), "{form:?}");
         let dead = claims.remove(0).dead("too large");
         let batch =
             SettleBatch { settlements: claims.into_iter().map(sent).chain([dead]).collect(), repeat: false };
