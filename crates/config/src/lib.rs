@@ -153,7 +153,7 @@ impl Config {
 
     /// Returns whether one leader publishes `outbox` while the other relays stand by.
     pub const fn has_leader(&self, outbox: &OutboxConfig) -> bool {
-        self.relay.exclusive || outbox.append_only.is_some()
+        self.relay.exclusive || outbox.source.is_some()
     }
 
     /// Returns the outbox that stores pushed messages, if a consumer has `push_to`.

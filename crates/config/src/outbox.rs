@@ -71,7 +71,7 @@ pub struct OutboxConfig {
     pub retention: Option<Duration>,
     /// The table of `[outbox.source]` or `[outbox.append_only]`. Its failed events go to `table`, which is then its
     /// retry table.
-    pub append_only: Option<SourceTable>,
+    pub source: Option<SourceTable>,
     /// Which events of an aggregate wait for each other. It follows from the routes and the mode.
     pub receivers: Receivers,
 }
@@ -85,7 +85,7 @@ pub enum PayloadType {
 impl OutboxConfig {
     /// Returns the source table if its sent rows are deleted, so that no command can see them.
     pub fn deleting_source(&self) -> Option<&SourceTable> {
-        self.append_only.as_ref().filter(|table| !table.keeps_rows())
+        self.source.as_ref().filter(|table| !table.keeps_rows())
     }
 
     /// Returns the outbox with the longest `id_prefix` that matches `event_id`, so users need not name the
@@ -149,7 +149,7 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
     });
     let source_table = source::read_table(checker, key, raw.source, raw.append_only, &ids);
     OutboxConfig {
-        append_only: source_table,
+        source: source_table,
         receivers: Receivers::default(),
         name: raw.name,
         database: database(checker, key, raw.url, raw.password_file, raw.aws_iam_region, store),

@@ -206,7 +206,7 @@ fn check_purged_events(side: &Side, other: &Side, outboxes: &[OutboxConfig]) -> 
     }
 
     // The remaining problems arise only if an outbox purges its sent events, which it never does in a source table.
-    outboxes.iter().find(|outbox| outbox.retention.is_some() && outbox.append_only.is_none())?;
+    outboxes.iter().find(|outbox| outbox.retention.is_some() && outbox.source.is_none())?;
     if matches!(side.measure, Measure::Sum(_)) {
         return Some(
             "cannot sum events that are purged after retention_days, because the sum would shrink: sum a \

@@ -2,14 +2,14 @@
 //!
 //! The [`Worker`] in `consign-core` makes the decisions. This module adds the tasks, timers and logging.
 //!
-//! One loop takes deliveries from the broker and from the table of parked messages. It queues each delivery in a
-//! *lane*, the queue of one worker, and spawns a task for each batch. A batch that is not full *lingers*: it waits
+//! One loop takes deliveries from the broker and from the table of parked messages. It adds each delivery to the
+//! queue of one worker, and spawns a task for each batch. A batch that is not full *lingers*: it waits
 //! briefly for more deliveries.
 //!
 //! | While | The loop takes |
 //! |---|---|
 //! | the database stays unavailable | nothing |
-//! | the lanes are full | only parked deliveries, a batch or two at a time |
+//! | the queues are full | only parked deliveries, a batch or two at a time |
 //! | the circuit breaker has slowed the fetching | one delivery at a time, as a *probe* |
 //! | so many retries fail that they are *paced* | all new deliveries, but only a few parked ones at a time |
 //!
@@ -215,7 +215,7 @@ where
         let store = Arc::new(self.inbox.store().clone());
         let parked =
             ParkedSource::new(Arc::clone(&store), self.consumer.name(), Arc::clone(&wake), self.clock);
-        let lanes = WorkerQueues::new(self.settings.workers, bounds);
+        let queues = WorkerQueues::new(self.settings.workers, bounds);
 
         let progress = Progress::new(source.failure().unwrap_or_default());
         self.observer.started(progress.clone());
@@ -254,7 +254,7 @@ where
             consumer: self.consumer,
             store,
             queue,
-            lanes,
+            queues,
             tasks: FuturesUnordered::new(),
             totals: ConsumerTotals::default(),
             partial_since: None,
@@ -280,12 +280,12 @@ async fn report_problems<S: InboxStore>(consumer: String, progress: Progress, st
 }
 
 /// The deliveries that wait for a worker. Each came from the broker or from the table of parked messages.
-type Lanes<Q, S, H> = WorkerQueues<AnyReceipt<<Q as Source>::Receipt, S>, H>;
+type Queues<Q, S, H> = WorkerQueues<AnyReceipt<<Q as Source>::Receipt, S>, H>;
 
 /// The result of a worker task.
 struct WorkerResult {
     /// `None` for a message that could not be parsed, and has no aggregate.
-    lane: Option<usize>,
+    worker: Option<usize>,
     /// How many of its deliveries came from the parked messages.
     retry_count: usize,
     report: Report,
@@ -298,7 +298,7 @@ struct ConsumerLoop<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F
     consumer: Arc<C>,
     store: Arc<S>,
     queue: QueueConsumers,
-    lanes: Lanes<Q, S, C::Handler>,
+    queues: Queues<Q, S, C::Handler>,
     /// Spawned tasks, so that no transaction is cancelled before its COMMIT or ROLLBACK.
     tasks: FuturesUnordered<JoinHandle<WorkerResult>>,
     totals: ConsumerTotals,
@@ -334,15 +334,15 @@ where
         let mut source_ended = false;
         let mut unstarted = Vec::new();
 
-        while !source_ended || !self.tasks.is_empty() || !self.lanes.idle() {
+        while !source_ended || !self.tasks.is_empty() || !self.queues.idle() {
             let is_open = !*self.intake_suspended.borrow_and_update();
-            let has_room = is_open && !self.lanes.full();
+            let has_room = is_open && !self.queues.full();
             let linger_until = self.linger_until();
             // While its circuit breaker is open, a consumer may take only an occasional delivery, as a probe, and
             // only while no other is in progress.
             let probe_at = self.worker.next_probe_at().filter(|_| !stopping);
             let probe_at = probe_at.map(|moment| self.worker.surroundings.clock.instant(moment));
-            let idle = self.tasks.is_empty() && self.lanes.idle();
+            let idle = self.tasks.is_empty() && self.queues.idle();
             let may_lease = is_open && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
             let may_fetch = may_lease && has_room;
             let retry_at = self.worker.next_retry_at();
@@ -356,7 +356,7 @@ where
                     Some(delivery) => {
                         self.accept(delivery);
                         // Add deliveries that have already arrived, so that they can share the transaction.
-                        while !source_ended && !self.lanes.full() && probe_at.is_none() {
+                        while !source_ended && !self.queues.full() && probe_at.is_none() {
                             match source.next().now_or_never() {
                                 Some(Some(delivery)) => self.accept(delivery),
                                 Some(None) => source_ended = true,
@@ -381,13 +381,13 @@ where
                     stopping = true;
                     source.stop().await;
                     self.source_stopped.request();
-                    unstarted = self.lanes.drain();
+                    unstarted = self.queues.drain();
                 }
                 () = halt_requested(&mut halted), if !stopping => {
                     stopping = true;
                     source.stop().await;
                     self.source_stopped.request();
-                    unstarted = self.lanes.drain();
+                    unstarted = self.queues.drain();
                 }
             }
 
@@ -427,7 +427,7 @@ where
 
     /// Returns when a partial batch must start, or `None` if there is no partial batch.
     fn linger_until(&mut self) -> Option<Instant> {
-        if !self.lanes.partial() {
+        if !self.queues.partial() {
             self.partial_since = None;
             return None;
         }
@@ -438,7 +438,7 @@ where
     /// Starts every batch that is ready. A partial batch is ready once it has lingered, or during a shutdown.
     fn dispatch(&mut self, stopping: bool) {
         let lingered = self.linger_until().is_some_and(|until| until <= Instant::now());
-        while let Some(batch) = self.lanes.take(lingered || stopping) {
+        while let Some(batch) = self.queues.take(lingered || stopping) {
             self.start(batch);
         }
     }
@@ -447,13 +447,13 @@ where
         self.worker.surroundings.progress.record_start();
         let worker = Arc::clone(&self.worker);
         self.tasks.push(tokio::spawn(async move {
-            let lane = batch.lane;
+            let number = batch.worker;
             let deliveries = batch.units.iter().map(|unit| &unit.delivery);
             let deliveries = deliveries.chain(batch.invalid.iter().map(|(delivery, _)| delivery));
             let retry_count = deliveries.filter(|it| matches!(it.receipt, AnyReceipt::Parked(_))).count();
             let begun = Instant::now();
             let report = BEGUN.scope(begun.into_std(), worker.process(batch)).await;
-            WorkerResult { lane: Some(lane), retry_count, report, took: begun.elapsed() }
+            WorkerResult { worker: Some(number), retry_count, report, took: begun.elapsed() }
         }));
     }
 
@@ -482,10 +482,10 @@ where
         };
         match interpreted {
             Ok((operation, handler)) => {
-                self.lanes.accept(Unit { delivery, operation, handler }, wait);
+                self.queues.accept(Unit { delivery, operation, handler }, wait);
             }
             Err(reason) if self.worker.order.aggregate(None, message).is_some() => {
-                self.lanes.accept_invalid(delivery, reason);
+                self.queues.accept_invalid(delivery, reason);
             }
             Err(reason) => {
                 self.worker.surroundings.progress.record_start();
@@ -494,7 +494,7 @@ where
                     let begun = Instant::now();
                     let report = worker.refuse(delivery, reason).await;
                     WorkerResult {
-                        lane: None,
+                        worker: None,
                         retry_count: wait.is_some().into(),
                         report,
                         took: begun.elapsed(),
@@ -504,9 +504,10 @@ where
         }
     }
 
-    /// Counts the results of a worker task, and frees its lane for the next batch.
+    /// Counts the results of a worker task, and frees its worker for the next batch.
     fn record_finished(&mut self, finished: Result<WorkerResult, tokio::task::JoinError>) {
-        let WorkerResult { lane, retry_count, report, took } = finished.expect("a consumer worker panicked");
+        let WorkerResult { worker, retry_count, report, took } =
+            finished.expect("a consumer worker panicked");
         self.retry_count -= retry_count;
         self.totals += report.totals;
         self.queue.wake_followers(&report.freed);
@@ -514,8 +515,8 @@ where
         let completed = applied + duplicates + conflicts + stale + dead > 0;
         self.worker.surroundings.progress.record_end(completed, !self.tasks.is_empty());
         self.worker.surroundings.observer.finished(&self.totals, took);
-        if let Some(lane) = lane {
-            self.lanes.finished(lane, report.course);
+        if let Some(worker) = worker {
+            self.queues.finished(worker, report.course);
         }
     }
 }

@@ -188,7 +188,7 @@ mod tests {
     }
 
     impl Destination for Broker {
-        async fn publish(&self, _lane: PublishMode, _publish: Publish) -> Outcome {
+        async fn publish(&self, _mode: PublishMode, _publish: Publish) -> Outcome {
             unreachable!("renewing partitions never publishes")
         }
 

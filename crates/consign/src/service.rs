@@ -468,7 +468,7 @@ impl<DB: Supported> Consign<DB> {
             tracing::error!(%error, "the messages for a wildcard will be parked as unhandled");
         }
         if self.mode == Some(ModeChoice::Exclusive)
-            && (options.settings.order != Order::Competing || DB::URL_SCHEMES.contains(&"sqlite"))
+            && (options.settings.order != Order::Pipelined || DB::URL_SCHEMES.contains(&"sqlite"))
         {
             return Err(StartError::Exclusive);
         }
@@ -511,7 +511,7 @@ impl<DB: Supported> Consign<DB> {
 
     /// Returns the stated mode, or else the default.
     fn choose_mode(&self) -> DefaultMode {
-        let is_ordered = self.relay.as_ref().is_some_and(|settings| settings.order != Order::Competing);
+        let is_ordered = self.relay.as_ref().is_some_and(|settings| settings.order != Order::Pipelined);
         if let Some(stated) = is_ordered.then_some(ModeChoice::Ordered).or(self.mode) {
             return DefaultMode { choice: stated, origin: ModeOrigin::Stated, has_separate_orders: false };
         }

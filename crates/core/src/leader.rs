@@ -178,7 +178,7 @@ impl Leader {
             rows.retain(|(_, row)| row.is_claimed());
             let kept: BTreeSet<&str> = rows.iter().map(|(id, _)| id.as_str()).collect();
             claimed.claims.retain(|claim| kept.contains(claim.event().id.as_str()));
-            claimed.malformed.retain(|settlement| kept.contains(settlement.id().as_str()));
+            claimed.to_settle.retain(|settlement| kept.contains(settlement.id().as_str()));
         }
         self.track_rows(rows, claimed.more);
         claimed
@@ -294,13 +294,13 @@ mod tests {
         for (now, kept) in [(9, vec!["read", "claimed"]), (10, vec!["claimed"])] {
             let request = ClaimRequest::new(2, 1, Duration::from_secs(30), [1; 16], at(0));
             let malformed = ["read", "claimed"].map(|id| request.malformed(EventId::stored(id), "no JSON"));
-            let claimed = Claimed { malformed: malformed.into(), ..Claimed::default() };
+            let claimed = Claimed { to_settle: malformed.into(), ..Claimed::default() };
             let held = [rows(&["read"], Some(5)), rows(&["claimed"], None)].concat();
             let mut leader = leader(false);
 
             let received = leader.receive(at(now), 7, (claimed, held));
 
-            assert_eq!(received.malformed.iter().map(|one| one.id().as_str()).collect::<Vec<_>>(), kept);
+            assert_eq!(received.to_settle.iter().map(|one| one.id().as_str()).collect::<Vec<_>>(), kept);
             assert_eq!(leader.held.len(), kept.len());
         }
     }

@@ -55,7 +55,7 @@ pub struct Claimed {
     /// Rows ready to publish.
     pub claims: Vec<Claim>,
     /// Rows to settle without publishing them, such as unreadable ones, which become DEAD.
-    pub malformed: Vec<Settlement>,
+    pub to_settle: Vec<Settlement>,
     /// True when more rows were due than the request allowed.
     pub more: bool,
     /// Number of due rows that were postponed because they cannot be published yet.
@@ -70,7 +70,7 @@ impl Claimed {
     /// Returns how much work the claim has done. The relay claims again at once if this is above zero and `more` is
     /// set. Otherwise it waits for its poll interval.
     pub(crate) fn progress(&self) -> usize {
-        self.claims.len() + self.malformed.len() + self.deferred + self.other_steps
+        self.claims.len() + self.to_settle.len() + self.deferred + self.other_steps
     }
 
     /// Makes the relay claim again at once, even if this claim has no rows.

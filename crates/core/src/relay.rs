@@ -37,11 +37,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::lease::{Claim, ClaimRequest, Publish, PublishId, Renewal};
+use crate::lease::{ClaimRequest, Publish, PublishId, Renewal};
 use crate::outcome::Outcome;
 use crate::ports::{Claimed, PublishMode, Readiness, StoreError};
-use crate::route::{DestinationName, Route, RouteTable};
-use crate::settle::{SettleBatch, Settled, Settlement, SweepRequest, Swept};
+use crate::route::{DestinationName, RouteTable};
+use crate::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use crate::systemic::{SystemicFailure, SystemicFailureNote};
 use crate::time::{Monotonic, RandomSource};
 
@@ -55,7 +55,6 @@ use cooperation::handover::RouteHandover;
 use cooperation::reach::RelayReach;
 use cooperation::route_circuits::RouteCircuits;
 use destination::DestinationState;
-use failures::backoff::Backoff;
 use failures::recall::{RecallState, Waits};
 use failures::route_wait::{AwaitedRoute, RouteWaits};
 use failures::stagger::Stagger;
@@ -65,8 +64,12 @@ use log_limiter::LogLimiter;
 use order::chains::Chains;
 use order::rewind::Rewind;
 use order::unbound::UnboundTypes;
+use path::claimer::Claimer;
+use path::publisher::Suspect;
 use path::renewer::Renewer;
-use path::sizing::{ClaimLimit, Load, Sizes, Sizing};
+use path::settler::Settler;
+use path::sizing::{Load, Sizes, Sizing};
+use path::sweeper::Sweeper;
 use policy::Policy;
 
 /// A result or notification that the caller passes to the engine.
@@ -153,32 +156,12 @@ pub struct Relay<D> {
     rewind: Rewind,
     /// The event types that nothing subscribes to.
     unbound: UnboundTypes,
-    /// A broker's row whose lease expired twice. It is published only while no other row of a broker is held.
-    alone: Option<(Claim, Route)>,
-    /// The publish of the `alone` row. Nothing is claimed while it is in flight.
-    alone_publish: Option<PublishId>,
-    /// The number of settlements that includes the result of a suspect's HTTP call, until that result is written.
-    suspect_settled_with: Option<u64>,
-    /// The results that wait for the next batch.
-    settlements: Vec<Settlement>,
-    /// The number of all settlements since the start. A recall uses it to wait until earlier ones are written.
-    queued_settlements: u64,
-    settle_due: Option<Monotonic>,
-    /// Until then, results on which no delivery depends wait for a fuller batch.
-    linger_until: Monotonic,
-    settle_backoff: Backoff,
-    /// Batches that failed to settle. They are retried before any new batch.
-    unsettled: VecDeque<SettleBatch>,
-    /// The number of rows in the batch that is being written.
-    settling: usize,
-    settle_began: Monotonic,
-    claiming: bool,
-    /// Whether the last claim left due rows behind.
-    backlog: bool,
+    claimer: Claimer,
+    settler: Settler,
+    sweeper: Sweeper,
+    suspect: Suspect,
     /// Grows the batches during a backlog.
     sizing: Sizing,
-    /// Shrinks the claims while payloads are large.
-    claim_limit: ClaimLimit,
     /// Limits the claims to the rows that HTTP destinations can soon start.
     lane_claims: LaneClaims,
     renewer: Renewer,
@@ -186,13 +169,6 @@ pub struct Relay<D> {
     recall: RecallState,
     /// How long rows are postponed during an outage.
     waits: Waits,
-    claim_due: Monotonic,
-    claim_backoff: Backoff,
-    /// The current interval between claims.
-    poll: Duration,
-    sweeping: bool,
-    sweep_due: Monotonic,
-    sweep_backoff: Backoff,
     route_circuits: RouteCircuits,
     route_waits: RouteWaits,
     /// Decides when to stand by for a relay that has more routes.
@@ -200,17 +176,9 @@ pub struct Relay<D> {
     /// Decides when to yield to a relay that is connected to more brokers.
     reach: RelayReach,
     unreadable: UnreadableSeries,
-    /// When a row was last marked SENT.
-    sent_at: Option<Monotonic>,
-    /// Failures to mark a row SENT since `sent_at`.
-    sent_rejections: Option<path::settler::SentRejections>,
     /// Staggers the retries of rows that are unreadable, paused or without a route, per delay.
     postponed: BTreeMap<Duration, Stagger>,
-    /// Staggers the retries of rows whose status update the database rejects.
-    unsettleable: Stagger,
     log_limiter: LogLimiter,
-    /// Limits the log lines about rows whose status update the database rejects.
-    unsettled_log_limiter: LogLimiter,
     next_id: u64,
     commands: VecDeque<Command>,
     totals: Totals,
@@ -221,7 +189,7 @@ impl<D: RandomSource> Relay<D> {
     pub fn new(settings: RelaySettings, routes: RouteTable, draw: D, now: Monotonic) -> Self {
         let state_of = |name| DestinationState::new(now, Policy::new(routes.limits(name)));
         let destinations = routes.destinations().iter().map(|name| (name.clone(), state_of(name))).collect();
-        let poll = settings.shortest_poll();
+        let claimer = Claimer::new(now, settings.shortest_poll());
         let chains = Chains::new(settings.order);
 
         let mut relay = Self {
@@ -233,42 +201,22 @@ impl<D: RandomSource> Relay<D> {
             chains,
             rewind: Rewind::default(),
             unbound: UnboundTypes::default(),
-            alone: None,
-            alone_publish: None,
-            suspect_settled_with: None,
-            settlements: Vec::new(),
-            queued_settlements: 0,
-            settle_due: None,
-            linger_until: now,
-            settle_backoff: Backoff::default(),
-            unsettled: VecDeque::new(),
-            settling: 0,
-            settle_began: now,
-            claiming: false,
-            backlog: false,
+            claimer,
+            settler: Settler::new(now),
+            sweeper: Sweeper::new(now),
+            suspect: Suspect::default(),
             sizing: Sizing::default(),
-            claim_limit: ClaimLimit::default(),
             lane_claims: LaneClaims::default(),
             renewer: Renewer::default(),
             recall: RecallState::Ready,
             waits: Waits::Short,
-            claim_due: now,
-            claim_backoff: Backoff::default(),
-            poll,
-            sweeping: false,
-            sweep_due: now,
-            sweep_backoff: Backoff::default(),
             route_circuits: RouteCircuits::new(now),
             route_waits: RouteWaits::default(),
             handover: RouteHandover::default(),
             reach: RelayReach::default(),
             unreadable: UnreadableSeries::default(),
-            sent_at: None,
-            sent_rejections: None,
             postponed: BTreeMap::new(),
-            unsettleable: Stagger::slow(),
             log_limiter: LogLimiter::default(),
-            unsettled_log_limiter: LogLimiter::default(),
             next_id: 0,
             commands: VecDeque::new(),
             totals: Totals::default(),
@@ -344,9 +292,9 @@ impl<D: RandomSource> Relay<D> {
         let usable = self.destinations.values().filter(|destination| destination.takes_rows());
         let probe = usable.filter_map(|destination| destination.circuit.probe_at()).min();
         // If the relay has room but cannot claim, its next chance is the probe of an open circuit.
-        let claim = match self.claim_size(self.claim_due) {
-            Some(_) => Some(self.claim_due),
-            None if self.has_capacity() => probe.map(|at| at.max(self.claim_due)),
+        let claim = match self.claim_size(self.claimer.due) {
+            Some(_) => Some(self.claimer.due),
+            None if self.has_capacity() => probe.map(|at| at.max(self.claimer.due)),
             None => None,
         };
         let claim = self.handover.standby().map_or(claim, |(_, until)| Some(*until));
@@ -355,8 +303,8 @@ impl<D: RandomSource> Relay<D> {
             RelayPhase::Running | RelayPhase::Abandoning | RelayPhase::Stopped => None,
         };
         let running = self.phase == RelayPhase::Running;
-        let sweep = (running && !self.sweeping).then_some(self.sweep_due);
-        let settle = if self.settling == 0 { self.settle_due } else { None };
+        let sweep = (running && !self.sweeper.is_running).then_some(self.sweeper.due);
+        let settle = if self.settler.rows_in_write == 0 { self.settler.due } else { None };
         let settle = settle.map(|due| due.max(self.lingers_until()));
         let exchange = self.route_circuits.exchange_at().filter(|_| running);
         let policy = self.policy_timer().filter(|_| running);
@@ -379,22 +327,18 @@ impl<D: RandomSource> Relay<D> {
 
     /// Returns the number of rows that the relay has claimed and not yet settled.
     pub fn held(&self) -> usize {
-        self.rows_without_result() + self.settlements.len() + self.settling + self.unsettled_rows()
+        self.rows_without_result() + self.settler.unwritten_results()
     }
 
     fn sizes(&self) -> Sizes {
         self.sizing.sizes(&self.settings)
     }
 
-    fn unsettled_rows(&self) -> usize {
-        self.unsettled.iter().map(|batch| batch.settlements.len()).sum()
-    }
-
     /// Returns the number of claimed rows that wait for their publish or are in flight.
     fn rows_without_result(&self) -> usize {
         self.destinations.values().map(DestinationState::held_rows).sum::<usize>()
             + self.chains.rows()
-            + usize::from(self.alone.is_some())
+            + usize::from(self.suspect.waiting.is_some())
     }
 
     /// Applies new settings and routes. The ordering mode stays, because the store's claims depend on it.
@@ -404,7 +348,7 @@ impl<D: RandomSource> Relay<D> {
             "reconfiguring must not change the relay's destinations"
         );
         let order = self.settings.order;
-        self.poll = settings.bounded_poll(self.poll);
+        self.claimer.poll = settings.bounded_poll(self.claimer.poll);
         self.settings = RelaySettings { order, ..settings.clone() };
         self.routes = Arc::new(routes);
         self.route_circuits.reset_all();
@@ -413,7 +357,11 @@ impl<D: RandomSource> Relay<D> {
 
     /// Starts all work that is due. It runs after every input.
     fn advance(&mut self, now: Monotonic) {
-        let load = Load { has_backlog: self.backlog, held_rows: self.held(), sent_rows: self.totals.sent };
+        let load = Load {
+            has_backlog: self.claimer.has_backlog,
+            held_rows: self.held(),
+            sent_rows: self.totals.sent,
+        };
         self.sizing.update(now, load, &self.settings);
         for destination in self.destinations.values_mut() {
             destination.policy.expire(now);
@@ -431,7 +379,7 @@ impl<D: RandomSource> Relay<D> {
         self.claim(now);
         self.share_failures(now);
 
-        let busy = self.claiming || self.sweeping || self.held() > 0;
+        let busy = self.claimer.is_running || self.sweeper.is_running || self.held() > 0;
         if self.phase != RelayPhase::Running && !busy {
             self.phase = RelayPhase::Stopped;
             self.commands.push_back(Command::Stopped);

@@ -124,7 +124,7 @@ safeguards! {
         Horizon "source-horizon" "In the default mode, a pass continues at its cursor only up to a horizon.",
         RewindAwaitsSettles "source-rewind-awaits-settles" "The engine rewinds only after the leader knows all failed rows.",
         RewindEndsPass "source-rewind-ends-pass" "After a rewind, the leader reads from the first pending row.",
-        StalledLane "source-stalled-lane" "The rows behind a returned row are returned too.",
+        StalledStream "source-stalled-stream" "The rows behind a returned row are returned too.",
         OutageKeepsRows "source-outage-keeps-rows" "A row whose broker fails stays in its place.",
         StallYields "source-stall-yields" "An event that keeps failing while others succeed goes to the retry table.",
         BehindCopy "source-behind-copy" "In ordered mode, a row waits while its aggregate has an unsent event in the retry table.",
@@ -139,7 +139,7 @@ safeguards! {
         RoutePause "route-pause" "A route that has refused an event is paused.",
         RouteWindow "route-window" "After its pause, a route gets one event at first.",
         SetAside "refused-event-set-aside" "A single event that is refused again and again does not pause its route.",
-        PauseStallsLane "source-pause-stalls-lane" "A row of a paused route holds back only its own lane.",
+        PauseStallsStream "source-pause-stalls-stream" "A row of a paused route holds back only its own stream.",
     }
     Http {
         ClaimAtPace "claim-at-pace" "Rule 1: a relay claims only the rows that it can soon start.",

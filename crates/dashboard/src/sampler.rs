@@ -184,7 +184,7 @@ fn outbox_polls(
 
     // A source table has four more gauges: its unsent rows, those that wait for `consign adopt`, those that
     // the relay skips because it cannot read or change them, and those that another program deleted.
-    let source = outbox.append_only.clone().map(|it| Box::new((opened.table().intake(it.clone()), it)));
+    let source = outbox.source.clone().map(|it| Box::new((opened.table().intake(it.clone()), it)));
     let states =
         ["waiting", "not_adopted", "passed_by", "deleted_by_others"].iter().filter(|_| source.is_some());
     let rows = states.map(|state| gauge(APPEND_ONLY_ROWS, &[own, ("state", state)]));
@@ -210,7 +210,7 @@ fn outbox_polls(
 
     let ordered = match opened {
         RelayOutbox::Ordered(ordered, _) => Some(ordered),
-        RelayOutbox::Exclusive(leader) => leader.append_only().and_then(|source| source.ordered()),
+        RelayOutbox::Exclusive(leader) => leader.source_outbox().and_then(|source| source.ordered()),
         RelayOutbox::Competing(_) => None,
     };
     if let Some(ordered) = ordered {

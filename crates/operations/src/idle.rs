@@ -157,7 +157,7 @@ async fn read_outbox(
 ) -> anyhow::Result<Vec<String>> {
     let outbox = outboxes.get(of_outbox)?;
     let mut reasons = Vec::new();
-    if let Some(source) = &of_outbox.append_only
+    if let Some(source) = &of_outbox.source
         && let rows @ 1.. = count_due_rows(&outbox.intake(source.clone()), SAMPLED_MAX).await?
     {
         reasons.push(format!("{} in {}", sampled(rows, "unsent row"), source.table.as_str()));

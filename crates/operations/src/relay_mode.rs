@@ -15,7 +15,7 @@ pub async fn mode_problem(
     if !config.produces() {
         return Ok(None);
     }
-    if !config.relay.exclusive || outbox.append_only.is_some() {
+    if !config.relay.exclusive || outbox.source.is_some() {
         return store.mode_finding(config, outbox).await;
     }
     let finding = exclusive_order_finding(&store.outbox(outbox)?).await?;

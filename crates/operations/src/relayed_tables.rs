@@ -221,5 +221,5 @@ pub(crate) fn relay_table(outbox: &OutboxConfig) -> Identifier {
 }
 
 fn application_table(outbox: &OutboxConfig) -> Identifier {
-    outbox.append_only.as_ref().map_or_else(|| relay_table(outbox), |source| source.table.clone())
+    outbox.source.as_ref().map_or_else(|| relay_table(outbox), |source| source.table.clone())
 }

@@ -99,7 +99,7 @@ pub async fn find_predecessors(
     ids: &[EventId],
 ) -> anyhow::Result<HashMap<String, String>> {
     let ids: Vec<&str> = ids.iter().map(EventId::as_str).collect();
-    let turns = find_turns(outbox, declared.append_only.as_ref(), config.relay.settings.order, &ids).await?;
+    let turns = find_turns(outbox, declared.source.as_ref(), config.relay.settings.order, &ids).await?;
     let predecessors = turns.into_iter().filter_map(|(id, turn)| match turn {
         Turn::Behind { event_id, .. } => Some((id, event_id)),
         Turn::Next => None,

@@ -38,7 +38,7 @@ pub async fn unread_outbox_findings(config: &Config, store: &Store) -> anyhow::R
             continue;
         };
         let as_outbox =
-            OutboxConfig { table: other.name.to_string(), append_only: None, ..outboxes[place].0.clone() };
+            OutboxConfig { table: other.name.to_string(), source: None, ..outboxes[place].0.clone() };
 
         match read_unattended_age(&store.outbox(&as_outbox)?).await {
             Ok(age) => findings.extend(age.map(|age| unread_finding(&other.name, &own_tables[place], age))),

@@ -98,8 +98,7 @@ impl LocatedEvent<'_> {
     fn age(&self) -> Option<EventAge> {
         let TracedEvent { created_at, age, .. } = &self.traced;
         // A row of a retry table dates from its first failure, unless its source table has a creation time.
-        let is_dated =
-            self.sender.outbox.append_only.as_ref().is_none_or(|source| source.created_at.is_some());
+        let is_dated = self.sender.outbox.source.as_ref().is_none_or(|source| source.created_at.is_some());
         (is_dated && created_at.is_some() && !age.is_zero())
             .then_some(EventAge { age: *age, read_at: self.read_at })
     }

@@ -155,7 +155,7 @@ impl Consumer {
 
     /// Returns the number of topic and broker pairs, each of which is polled separately. With fewer
     /// concurrent [`receive`](Self::receive) calls than that, a message may wait until its broker is polled.
-    pub async fn lanes(&self, deadline: Instant) -> Result<usize, CallError> {
+    pub async fn count_poll_targets(&self, deadline: Instant) -> Result<usize, CallError> {
         let shared = self.inner.session.shared();
         let mut count = 0;
         for subscription in &self.inner.subscriptions {
@@ -260,23 +260,23 @@ impl Consumer {
 impl Inner {
     /// Chooses the next topic and broker round-robin. Returns `None` if no topic has a readable queue.
     fn next_target(&self) -> Option<PollTarget> {
-        let mut lanes = Vec::new();
+        let mut targets = Vec::new();
         for subscription in &self.subscriptions {
             match self.session.shared().known_route(&subscription.topic) {
-                Some(route) => lanes.extend(
+                Some(route) => targets.extend(
                     route
                         .readable()
                         .iter()
                         .map(|broker| PollTarget::Broker(subscription.clone(), broker.clone())),
                 ),
-                None => lanes.push(PollTarget::Unrouted(subscription.clone())),
+                None => targets.push(PollTarget::Unrouted(subscription.clone())),
             }
         }
-        if lanes.is_empty() {
+        if targets.is_empty() {
             return None;
         }
-        let index = self.turn.fetch_add(1, Ordering::Relaxed) % lanes.len();
-        Some(lanes.swap_remove(index))
+        let index = self.turn.fetch_add(1, Ordering::Relaxed) % targets.len();
+        Some(targets.swap_remove(index))
     }
 }
 

@@ -324,7 +324,7 @@ impl<D: Backend> Outbox<D> {
             empty = 0;
         }
         let claimed = claim.await?;
-        if claimed.claims.is_empty() && claimed.malformed.is_empty() {
+        if claimed.claims.is_empty() && claimed.to_settle.is_empty() {
             empty_claims.store(empty.saturating_add(1), Ordering::Relaxed);
         }
         Ok(claimed)

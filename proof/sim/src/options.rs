@@ -251,7 +251,7 @@ impl Options {
     /// simulated table has one order for all destinations, and consumers expect that of a stated mode.
     pub(crate) fn has_default_order(&self) -> bool {
         const OF_DEFAULTS: u64 = 0x64_6566_6175;
-        self.settings.order != Order::Competing
+        self.settings.order != Order::Pipelined
             && self.destinations == 1
             && self.consumers.is_none()
             && Seeded::new(self.seed ^ OF_DEFAULTS).chance(60)
@@ -283,7 +283,7 @@ impl Options {
             aggregates,
             faults_end,
             faults,
-            owners: ExclusiveOptions::draw(seed).filter(|_| settings.order == Order::Competing),
+            owners: ExclusiveOptions::draw(seed).filter(|_| settings.order == Order::Pipelined),
             settings,
             missing: None,
             consumers: (stage != Stage::Relays).then(|| ConsumerOptions::draw(seed)),
@@ -373,7 +373,7 @@ fn settings(draw: &mut Seeded, large: bool) -> RelaySettings {
         order: match draw.below(5) {
             0 => Order::PerAggregate { dead: DeadHead::Block },
             1 => Order::PerAggregate { dead: DeadHead::Skip },
-            _ => Order::Competing,
+            _ => Order::Pipelined,
         },
         ..RelaySettings::default()
     }

@@ -131,7 +131,7 @@ fn run_scenario(seed: u64, log: &mut RunLog) {
         return;
     }
     let settings = RelaySettings {
-        order: draw.pick(&[Order::Competing, Order::PerAggregate { dead: DeadHead::Block }]),
+        order: draw.pick(&[Order::Pipelined, Order::PerAggregate { dead: DeadHead::Block }]),
         batch_rows: draw.pick(&[10, 500]),
         window: draw.pick(&[4, 32]),
         poll_min: millis(50),

@@ -187,7 +187,7 @@ impl Scenario {
             max_age: draw.chance(30).then_some(Duration::from_secs(2)),
             ..RetryPolicy::default()
         };
-        let order = draw.pick(&[Order::Competing, Order::PerAggregate { dead: DeadHead::Block }]);
+        let order = draw.pick(&[Order::Pipelined, Order::PerAggregate { dead: DeadHead::Block }]);
         let batch_rows = draw.pick(&[10, 500]);
 
         Self {

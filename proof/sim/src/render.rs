@@ -78,7 +78,7 @@ pub fn world(options: &Options, cut: &Cut) -> String {
         options.rows - cut.rows.len(),
         options.destinations,
         match settings.order {
-            Order::Competing => "none",
+            Order::Pipelined => "none",
             Order::PerAggregate { dead: DeadHead::Block } => "per aggregate (block on DEAD)",
             Order::PerAggregate { dead: DeadHead::Skip } => "per aggregate (skip DEAD)",
         },

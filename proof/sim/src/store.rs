@@ -133,7 +133,7 @@ impl SimStore {
     /// Returns the earlier rows of the same aggregate. Empty unless ordered mode is on.
     pub fn before(&self, number: usize) -> impl Iterator<Item = &Row> {
         let aggregate = self.rows[number].aggregate;
-        let ordered = self.order != Order::Competing && aggregate.is_some();
+        let ordered = self.order != Order::Pipelined && aggregate.is_some();
         let before = if ordered { number } else { 0 };
         self.rows[..before].iter().filter(move |row| row.aggregate == aggregate)
     }

@@ -203,7 +203,7 @@ impl World {
         moments.sort_unstable();
         let hot = self.faults.may(Fault::HotAggregate);
         let mut facts = Vec::new();
-        if hot && self.options.settings.order != Order::Competing {
+        if hot && self.options.settings.order != Order::Pipelined {
             self.injections.count(Fault::HotAggregate);
         }
 
@@ -253,7 +253,7 @@ impl World {
         let mut row = Row::new(number, kind, destination, padding);
         let aggregate = self.draw.index(self.options.aggregates);
         let none = self.draw.chance(10);
-        if (self.options.settings.order != Order::Competing || self.order.is_some()) && !none {
+        if (self.options.settings.order != Order::Pipelined || self.order.is_some()) && !none {
             row.aggregate = Some(if hot && self.draw.chance(80) { 0 } else { aggregate });
         }
         row

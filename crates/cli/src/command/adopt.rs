@@ -43,8 +43,7 @@ pub struct Arguments {
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
-    // The field `append_only` holds any source table, so leave out those with a sent marker.
-    let tables = config.outboxes.iter().filter_map(|outbox| Some((outbox, outbox.append_only.as_ref()?)));
+    let tables = config.outboxes.iter().filter_map(|outbox| Some((outbox, outbox.source.as_ref()?)));
     let tables = tables.filter(|(_, table)| table.is_append_only());
     let named =
         tables.clone().filter(|(it, _)| arguments.outbox.as_ref().is_none_or(|name| it.name == *name));

@@ -96,8 +96,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     let destination = destination?;
 
     let config = draft.config()?;
-    // `append_only` is set for every source table, with or without a sent marker.
-    if let Some(table) = &config.outboxes[0].append_only {
+    if let Some(table) = &config.outboxes[0].source {
         draft.notes.extend(source::order_notes(&config, table));
     } else {
         let notes = mode::order_notes(&draft, &config, destination);
@@ -203,7 +202,7 @@ fn report(
     let file = arguments.config.file();
     let summary = draft.survey.as_ref().map(|survey| source::SourceSummary::new(config, survey));
     let outbox = &config.outboxes[0];
-    let table = outbox.append_only.as_ref().map_or(outbox.table.as_str(), |it| it.table.as_str());
+    let table = outbox.source.as_ref().map_or(outbox.table.as_str(), |it| it.table.as_str());
     let has_unusable_rows = matches!(destination, ChosenDestination::Existing) && preview.has_problems();
     let exit = if draft.errors.is_empty() && !has_unusable_rows { Exit::Fine } else { Exit::Findings };
 

@@ -59,7 +59,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
 
     let config = arguments.config.load_for_databases()?;
-    let mut sources = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
+    let mut sources = config.outboxes.iter().filter_map(|outbox| outbox.source.as_ref());
     if arguments.copy_trigger && !sources.any(consign_store::SourceTable::has_debezium_layout) {
         output::print_error(
             "--copy-trigger needs the table to copy from: add [outbox.append_only] to the config",
@@ -187,7 +187,7 @@ fn print(shard: Option<&str>, migration: &Migration) -> anyhow::Result<()> {
 async fn triggers(config: &Config, store: &parts::Store, wanted: bool) -> anyhow::Result<String> {
     let mut texts = Vec::new();
     for outbox in &config.outboxes {
-        let Some(table) = outbox.append_only.as_ref().filter(|it| it.has_debezium_layout()) else { continue };
+        let Some(table) = outbox.source.as_ref().filter(|it| it.has_debezium_layout()) else { continue };
         let name = &outbox.name;
         let from = &table.table;
         let to = &outbox.table;

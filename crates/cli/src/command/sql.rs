@@ -61,7 +61,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 
     let with: Vec<&str> = with.iter().map(String::as_str).collect();
     let mut statements = outbox.statements(&markers, &with).await?;
-    if let Some(table) = &configured.append_only {
+    if let Some(table) = &configured.source {
         statements.extend(source_statements(&outbox, table, config.relay.settings.order, &with).await?);
     }
 

@@ -48,7 +48,7 @@ fn finding_codes(deployment: &Deployment) -> Vec<String> {
         .collect()
 }
 
-fn append_only_status(deployment: &Deployment) -> Value {
+fn source_status(deployment: &Deployment) -> Value {
     run_json(&["status"], &deployment.config, 0)["outbox"][0]["append_only"].take()
 }
 
@@ -91,7 +91,7 @@ async fn existing_rows_wait_for_a_choice_and_later_rows_are_published() {
         let relay = Child::start("relay", config, &[]);
         relay.until_logged(WAIT_LIMIT, "consign adopt").await;
         assert_eq!(
-            (&append_only_status(&deployment)["waiting"], &append_only_status(&deployment)["adopted"]),
+            (&source_status(&deployment)["waiting"], &source_status(&deployment)["adopted"]),
             (&json!(2), &json!(false))
         );
         run_command(&["adopt", "--existing-rows", "delete"], config).assert_rejected(2, &["--yes"]);
@@ -157,7 +157,7 @@ async fn producers_that_delete_are_reported_and_rollbacks_are_not(database: Data
     deployment.run("UPDATE consign_foreign_delete SET deleted_rows = 9000").await;
     Client::of(&relay).await.until("/metrics", "state=\"deleted_by_others\"} 9").await;
     drain(relay).await;
-    assert!(append_only_status(&deployment)["deleted_by_others"].as_u64().unwrap() >= 9000);
+    assert!(source_status(&deployment)["deleted_by_others"].as_u64().unwrap() >= 9000);
     assert_eq!(finding_codes(&deployment), ["append-only-rows-deleted"]);
     deployment.run("DELETE FROM consign_foreign_delete").await;
     assert_eq!(finding_codes(&deployment), [""; 0]);
@@ -230,11 +230,9 @@ async fn missing_rights_and_a_narrow_retry_table_are_reported_until_they_are_fix
         .run(&format!("ALTER TABLE outbox_event MODIFY event_type VARCHAR(64); {}", insert([1], "'x'")))
         .await;
     let relay = Child::start("relay", config, &[]);
-    poll(WAIT_LIMIT, WAIT_LIMIT / 100, async || {
-        (append_only_status(&deployment)["passed_by"] == 1).then_some(())
-    })
-    .await
-    .expect("passed by");
+    poll(WAIT_LIMIT, WAIT_LIMIT / 100, async || (source_status(&deployment)["passed_by"] == 1).then_some(()))
+        .await
+        .expect("passed by");
     drain(relay).await;
     assert_eq!(finding_codes(&deployment), ["append-only-passed-by", "retry-table-narrow"]);
     deployment.run("ALTER TABLE outbox_event MODIFY event_type VARCHAR(255)").await;

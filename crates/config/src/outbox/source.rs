@@ -1,7 +1,7 @@
 //! Validates `[outbox.source]` and `[outbox.append_only]`, which describe the application's own outbox table.
 //!
 //! The first takes any layout, and the second has Debezium's as its default. Both give a [`SourceTable`], which is
-//! kept in `OutboxConfig::append_only`. The outbox's own `table` is then the retry table, for events that fail.
+//! kept in `OutboxConfig::source`. The outbox's own `table` is then the retry table, for events that fail.
 //!
 //! A `standard` name is consign's name for a column's meaning, such as `event_id`. A parameter `key` is the config
 //! path for errors.
@@ -273,7 +273,7 @@ fn add_header(checker: &mut Checker<'_>, key: &str, table: &mut SourceTable, hea
 /// Returns whether one of the outboxes takes RocketMQ's tag from its rows, so that it can differ from the event type.
 pub fn has_tag_column(outboxes: &[OutboxConfig]) -> bool {
     let is_tag = |header: &str| header.strip_prefix(ROCKETMQ_PROPERTY_PREFIX) == Some("tag");
-    outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref()).any(|table| {
+    outboxes.iter().filter_map(|outbox| outbox.source.as_ref()).any(|table| {
         table.header_columns.iter().any(|(header, _)| is_tag(header))
             || table.header_expressions.iter().any(|(header, _)| is_tag(header))
     })
@@ -285,7 +285,7 @@ pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
     let retry_tables: Vec<_> = outboxes.iter().map(|outbox| Identifier::table(&outbox.table)).collect();
     for (index, outbox) in outboxes.iter().enumerate() {
         let entry = checker.outbox_key(index);
-        let Some(source @ SourceTable { table, .. }) = &outbox.append_only else { continue };
+        let Some(source @ SourceTable { table, .. }) = &outbox.source else { continue };
         let section = if checker.has(&format!("{entry}.source")) { "source" } else { "append_only" };
         let key = format!("{entry}.{section}");
 
@@ -328,7 +328,7 @@ pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
         let is_taken = |(at, other): (usize, &OutboxConfig)| {
             other.database == outbox.database
                 && (retry_tables[at].as_ref() == Ok(table)
-                    || at < index && other.append_only.as_ref().is_some_and(|other| other.table == *table))
+                    || at < index && other.source.as_ref().is_some_and(|other| other.table == *table))
         };
         if outboxes.iter().enumerate().any(is_taken) {
             let text = format!(

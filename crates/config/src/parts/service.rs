@@ -108,7 +108,7 @@ pub fn push_cutoff(store: &Store, consumer: &str, outbox: &OutboxConfig, table: 
 /// Returns the resolved settings of the relay of `outbox`.
 pub fn relay_options(config: &Config, outbox: &OutboxConfig) -> RelayOptions {
     let RelayConfig { name, settings, exclusive, partitions, partition_lease, .. } = &config.relay;
-    let mode = RelayMode::select(settings.order, *exclusive, outbox.append_only.as_ref());
+    let mode = RelayMode::select(settings.order, *exclusive, outbox.source.as_ref());
     let first_in_database = config.outboxes.iter().find(|other| other.database == outbox.database);
     let mut options = RelayOptions::new(&outbox.name, name, mode, settings.clone());
     options.mode_origin = config.relay.mode_origin;

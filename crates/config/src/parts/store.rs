@@ -116,7 +116,7 @@ pub async fn outbox_to_look(config: &Config, outbox: &OutboxConfig) -> anyhow::R
 fn operator_outbox(database: Database, outbox: &OutboxConfig, keeping: Keeping) -> anyhow::Result<Outbox> {
     let opened = Outbox::with_keeping(database, outbox_mapping(outbox)?, OPERATOR, keeping);
     opened.set_receivers(outbox.receivers.clone());
-    Ok(match &outbox.append_only {
+    Ok(match &outbox.source {
         Some(table) => opened.with_kept_rows(table),
         None => opened,
     })
@@ -282,7 +282,7 @@ pub fn of_half<T: Default>(used: bool, answer: anyhow::Result<T>) -> anyhow::Res
 /// Returns the settings of ordered mode, or `None` if the relay keeps no order.
 fn order_settings(config: &Config) -> Option<OrderSettings> {
     match config.relay.settings.order {
-        Order::Competing => None,
+        Order::Pipelined => None,
         Order::PerAggregate { dead } => Some(OrderSettings { partitions: config.relay.partitions, dead }),
     }
 }

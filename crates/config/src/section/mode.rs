@@ -60,7 +60,7 @@ pub fn read_mode(
         }
     } else {
         let tables: Vec<_> =
-            outboxes.iter().map(|outbox| TableKind::of(outbox.append_only.as_ref(), is_sqlite)).collect();
+            outboxes.iter().map(|outbox| TableKind::of(outbox.source.as_ref(), is_sqlite)).collect();
         let mode = default_mode(&receivers(raw), &tables);
         if mode.choice == ModeChoice::Ordered && tables.contains(&TableKind::OtherSource) {
             DefaultMode {
@@ -77,7 +77,7 @@ pub fn read_mode(
     }
 
     // A source table always has a leader, so with only such tables the mode is exclusive.
-    let has_only_sources = outboxes.iter().all(|outbox| outbox.append_only.is_some());
+    let has_only_sources = outboxes.iter().all(|outbox| outbox.source.is_some());
     let choice = match choice {
         ModeChoice::Competing if has_only_sources => ModeChoice::Exclusive,
         choice => choice,

@@ -29,8 +29,8 @@ impl OrderPromise {
     /// Returns `None` if no outbox keeps an order. One outbox is enough for a promise, because all share the
     /// destinations.
     pub fn of(config: &Config) -> Option<Self> {
-        // `Order::Competing` stands for every mode except ordered mode.
-        if config.relay.settings.order != Order::Competing {
+        // `Order::Pipelined` stands for every mode except ordered mode.
+        if config.relay.settings.order != Order::Pipelined {
             return Some(Self::OneAtATime);
         }
         let is_in_sequence = |outbox| relay_options(config, outbox).promises_order();
@@ -68,7 +68,7 @@ pub fn limit_readers(
     consumers: &mut [ConsumerConfig],
     destinations: &mut Destinations,
 ) {
-    if checker.has("relay.mode") && !relay.exclusive && relay.settings.order == Order::Competing {
+    if checker.has("relay.mode") && !relay.exclusive && relay.settings.order == Order::Pipelined {
         return;
     }
     for consumer in

@@ -47,7 +47,7 @@ pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, mode: Mode, retry: R
     checker.name("relay.name", &raw.name);
     let order = read_order(checker, &raw, mode);
     let defaults = match order {
-        Order::Competing => RelaySettings::default(),
+        Order::Pipelined => RelaySettings::default(),
         Order::PerAggregate { dead } => RelaySettings::ordered(dead),
     };
     let sweep_every = raw.sweep_seconds.unwrap_or(defaults.sweep_every.as_secs());
@@ -146,15 +146,14 @@ pub fn check_listen_channel(
     }
 }
 
-/// Validates `on_dead`. Exclusive mode gives `Order::Competing` too, and is told apart by
-/// [`RelayConfig::exclusive`].
+/// Validates `on_dead`.
 fn read_order(checker: &mut Checker<'_>, raw: &RawRelay, mode: Mode) -> Order {
     let heads = [("block", DeadHead::Block), ("skip", DeadHead::Skip)];
     let dead = checker.choice("relay.on_dead", &raw.on_dead, &heads).unwrap_or_default();
     let dead = if checker.has("relay.on_dead") { dead } else { mode.origin.dead_head() };
     match mode.choice {
         ModeChoice::Ordered => Order::PerAggregate { dead },
-        ModeChoice::Competing | ModeChoice::Exclusive => Order::Competing,
+        ModeChoice::Competing | ModeChoice::Exclusive => Order::Pipelined,
     }
 }
 

@@ -31,8 +31,8 @@ fn mode(parts: &[&str]) -> &'static str {
         Order::PerAggregate { .. } if config.routes.has_separate_orders() => "ordered for each",
         Order::PerAggregate { dead: DeadHead::Skip } => "ordered past dead letters",
         Order::PerAggregate { .. } => "ordered",
-        Order::Competing if relay.exclusive => "exclusive",
-        Order::Competing => "competing",
+        Order::Pipelined if relay.exclusive => "exclusive",
+        Order::Pipelined => "competing",
     }
 }
 

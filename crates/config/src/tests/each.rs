@@ -36,7 +36,7 @@ fn the_value_stands_in_the_name_the_url_the_tables_and_the_prefix() {
         (&*outbox.name, &*outbox.table, outbox.ids.prefix.as_deref()),
         ("tenant-eu", "retry_eu", Some("eu-"))
     );
-    assert_eq!(outbox.append_only.as_ref().unwrap().table.as_str(), "events_eu");
+    assert_eq!(outbox.source.as_ref().unwrap().table.as_str(), "events_eu");
     assert_eq!(outbox.database.as_ref().unwrap().postgres_url().unwrap().path.as_deref(), Some("europe"));
 }
 

@@ -87,7 +87,7 @@ async fn find_missing_targets(at: At<'_>) -> anyhow::Result<Vec<Finding>> {
 
 /// Returns the destination's routes whose keys must lead to a queue or topic.
 pub(crate) fn rules_that_need_a_target(At { config, name }: At<'_>) -> impl Iterator<Item = &Rule> {
-    let mut sources = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
+    let mut sources = config.outboxes.iter().filter_map(|outbox| outbox.source.as_ref());
     // A row's own key replaces the route's.
     let rows_have_keys =
         sources.any(|table| table.route_key.is_some() || table.expression("route_key").is_some());

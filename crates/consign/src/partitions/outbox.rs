@@ -2,8 +2,7 @@
 //!
 //! [`RelayOutbox`] forwards the relay's claims and settles ([`OutboxStore`]) and its lease renewals
 //! ([`Partitioned`]) to the store of its mode. A source table also has a leader, so it uses the variant
-//! `Exclusive`. The methods named `append_only` apply to every source table, whether its sent rows are deleted or
-//! marked.
+//! `Exclusive`.
 //!
 //! The type also reports two kinds of trouble. *Faults* are `doctor` findings about the tables, and go to the log.
 //! *Problems* are observations of this relay, and are stored in the database for `status` and `doctor`.
@@ -46,7 +45,7 @@ pub enum RelayOutbox {
 /// Calls a method of the leader's store: the source outbox if there is one, or else the exclusive outbox.
 macro_rules! of_leader {
     ($exclusive:ident . $($call:tt)*) => {
-        match $exclusive.append_only() {
+        match $exclusive.source_outbox() {
             Some(source) => source.$($call)*,
             None => $exclusive.$($call)*,
         }
@@ -59,7 +58,7 @@ impl RelayOutbox {
     /// lease.
     pub fn new(outbox: Outbox, order: Order, partitions: u16, relay: &str) -> Self {
         match order {
-            Order::Competing => Self::Competing(outbox),
+            Order::Pipelined => Self::Competing(outbox),
             Order::PerAggregate { dead } => {
                 Self::Ordered(outbox.ordered(OrderSettings { partitions, dead }), unique_name(relay))
             }
@@ -72,7 +71,7 @@ impl RelayOutbox {
     /// [`keep`](super::keep) must run alongside the relay. In exclusive mode, a failed event holds back no other,
     /// so this falls back to [`new`](Self::new) if `settings` select ordered mode.
     pub fn exclusive(outbox: Outbox, settings: &RelaySettings, lease: Duration, relay: &str) -> Self {
-        if settings.order != Order::Competing {
+        if settings.order != Order::Pipelined {
             return Self::new(outbox, settings.order, PARTITIONS, relay);
         }
         Self::Exclusive(outbox.exclusive(unique_name(relay), lease, settings.held_at_first()))
@@ -80,7 +79,7 @@ impl RelayOutbox {
 
     /// Like [`exclusive`](Self::exclusive), but the leader also publishes the rows of the source
     /// `table`. Events that fail go to `outbox`. If `settings` require ordering, the table must have an order.
-    pub fn append_only(
+    pub fn with_source(
         outbox: Outbox,
         table: SourceTable,
         settings: &RelaySettings,
@@ -119,7 +118,7 @@ impl RelayOutbox {
             faults.extend(findings.into_iter().filter(|finding| finding.severity == Severity::Error));
         }
         if let Some(source) = self.source_outbox() {
-            let findings = self.table().append_only_findings(source.table()).await?;
+            let findings = self.table().source_findings(source.table()).await?;
             faults.extend(findings.into_iter().filter(|finding| finding.severity != Severity::Fine));
         }
         Ok(faults)
@@ -219,7 +218,7 @@ impl RelayOutbox {
 
     /// Returns the leader's store for a source table and its retry table, if the relay has a source table.
     pub(crate) fn source_outbox(&self) -> Option<&SourceOutbox> {
-        if let Self::Exclusive(exclusive) = self { exclusive.append_only() } else { None }
+        if let Self::Exclusive(exclusive) = self { exclusive.source_outbox() } else { None }
     }
 
     /// Returns whether this is an outbox in exclusive mode whose leader keeps the order.

@@ -96,7 +96,7 @@ async fn wake(outbox: &Outbox, paused: &[DestinationName], order: Order) {
     while passes < PASSES_MAX {
         match outbox.wake_except(paused, order).await {
             // `woken` is a hash of the ids of the events that became due, or `None` if there were none.
-            Ok(woken) if woken.is_none() && order == Order::Competing || last == Some(woken) => return,
+            Ok(woken) if woken.is_none() && order == Order::Pipelined || last == Some(woken) => return,
             Ok(woken) => {
                 passes += 1;
                 last = Some(woken);

@@ -58,7 +58,7 @@ struct WaitingUnit<R, H> {
 #[derive(Debug)]
 pub struct Batch<R, H> {
     /// Index of the queue that the batch came from.
-    pub lane: usize,
+    pub worker: usize,
     /// The deliveries, in order.
     pub units: Vec<Unit<R, H>>,
     /// In place of units, a message that cannot be parsed, with the reason.
@@ -212,7 +212,7 @@ impl<R, H> WorkerQueues<R, H> {
 
         queue.busy = true;
         let look_first = redelivered || queue.duplicate_share > DUPLICATE_SHARE_TO_PREREAD;
-        Some(Batch { lane: index, units, invalid, look_first, overdue })
+        Some(Batch { worker: index, units, invalid, look_first, overdue })
     }
 
     /// Marks a queue as idle, and adjusts its batch size to the statistics of the finished batch.
@@ -306,7 +306,7 @@ mod tests {
         let first = queues.take(false).unwrap();
         assert_eq!(keys(&first), ["a", "b", "c", "d"]);
         assert!(queues.take(true).is_none(), "the queue is busy");
-        queues.finished(first.lane, Course { rows: 4, ..Course::default() });
+        queues.finished(first.worker, Course { rows: 4, ..Course::default() });
 
         assert!(queues.take(false).is_none(), "one delivery is not a full batch");
         assert_eq!(keys(&queues.take(true).unwrap()), ["e"]);
@@ -322,8 +322,8 @@ mod tests {
         let mut homes = std::collections::BTreeMap::new();
         while let Some(batch) = queues.take(true) {
             for unit in &batch.units {
-                let home = homes.entry(unit.operation.key.clone()).or_insert(batch.lane);
-                assert_eq!(*home, batch.lane, "{}", unit.operation.key);
+                let home = homes.entry(unit.operation.key.clone()).or_insert(batch.worker);
+                assert_eq!(*home, batch.worker, "{}", unit.operation.key);
             }
         }
         assert_eq!(homes.len(), 5);
@@ -339,7 +339,7 @@ mod tests {
         for expected in ["huge", "a", "b"] {
             let batch = queues.take(true).unwrap();
             assert_eq!(keys(&batch), [expected]);
-            queues.finished(batch.lane, Course::default());
+            queues.finished(batch.worker, Course::default());
         }
     }
 
@@ -352,7 +352,7 @@ mod tests {
         for expected in [["a"], ["s"], ["b"]] {
             let batch = queues.take(true).unwrap();
             assert_eq!(keys(&batch), expected);
-            queues.finished(batch.lane, Course::default());
+            queues.finished(batch.worker, Course::default());
         }
     }
 
@@ -362,7 +362,7 @@ mod tests {
         let mut next = |course: Course| {
             queues.push("k", waiting("k", 1));
             let batch = queues.take(true).unwrap();
-            queues.finished(batch.lane, course);
+            queues.finished(batch.worker, course);
             batch.look_first
         };
 
@@ -457,7 +457,7 @@ mod tests {
         for (expected, is_invalid) in [(&["a"][..], false), (&[], true), (&["b"], false)] {
             let batch = queues.take(true).unwrap();
             assert_eq!((&keys(&batch)[..], batch.invalid.is_some()), (expected, is_invalid));
-            queues.finished(batch.lane, Course::default());
+            queues.finished(batch.worker, Course::default());
         }
     }
 
@@ -479,7 +479,7 @@ mod tests {
         let batch = queues.take(true).unwrap();
         assert!(!queues.idle(), "a batch is running");
 
-        queues.finished(batch.lane, Course::default());
+        queues.finished(batch.worker, Course::default());
         assert!(queues.idle());
     }
 
@@ -536,7 +536,7 @@ mod tests {
             queues.push("k", waiting(&number.to_string(), 1));
         }
         let batch = queues.take(true).unwrap();
-        queues.finished(batch.lane, course);
+        queues.finished(batch.worker, course);
         queues.drain();
         batch.units.len()
     }

@@ -56,9 +56,9 @@ pub struct RelaySettings {
 /// The order in which events are published.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {
-    /// No event waits for the confirmation of an earlier one. That keeps no order, unless a leader reads the rows in sequence.
+    /// No event waits for the confirmation of an earlier one. Competing relays then keep no order, and a leader that of its reads.
     #[default]
-    Competing,
+    Pipelined,
     /// Each event is published only after the previous event of its aggregate is SENT. The store must claim
     /// in this order too.
     PerAggregate {

@@ -103,9 +103,9 @@ impl Review {
     pub fn record_decided(&mut self, answers: Option<Vec<Settled>>) {
         let decided = std::mem::take(&mut self.decided);
         let Some(answers) = answers else {
-            // Leave the settle to the engine, which writes whatever is in `malformed`, and retries until that
+            // Leave the settle to the engine, which writes whatever is in `to_settle`, and retries until that
             // succeeds.
-            self.claimed.malformed.extend(decided);
+            self.claimed.to_settle.extend(decided);
             self.withdrawn.clear();
             return self.detached.clear();
         };
@@ -254,14 +254,14 @@ impl SourceLeader {
         let claims = std::mem::take(&mut claimed.claims);
         let mut review = Review { claimed, ..Review::default() };
 
-        // The engine settles whatever is in `claimed.malformed` without publishing it, so postponed claims go there.
+        // The engine settles whatever is in `claimed.to_settle` without publishing it, so postponed claims go there.
         let mut found = match found {
             Ok(found) => found,
             Err(error) => {
                 let why = format!("its row in the source table cannot be looked up: {error}");
                 review
                     .claimed
-                    .malformed
+                    .to_settle
                     .extend(claims.into_iter().map(|claim| claim.release(LOOKUP_DELAY, &*why)));
                 return review;
             }
@@ -274,7 +274,7 @@ impl SourceLeader {
             let id = claim.event().id.clone();
             let aggregate = aggregate_name(claim.event()).filter(|_| self.is_ordered());
             if aggregate.as_ref().is_some_and(|aggregate| stopped_aggregates.contains(aggregate)) {
-                review.claimed.malformed.push(claim.release(LOOKUP_DELAY, FailureReason::BehindEarlierEvent));
+                review.claimed.to_settle.push(claim.release(LOOKUP_DELAY, FailureReason::BehindEarlierEvent));
                 continue;
             }
 
@@ -291,7 +291,7 @@ impl SourceLeader {
                     review.claimed.claims.push(claim);
                 }
                 CopyDecision::Postpone(delay, why) => {
-                    review.claimed.malformed.push(claim.release(delay, why));
+                    review.claimed.to_settle.push(claim.release(delay, why));
                     stopped_aggregates.extend(aggregate);
                 }
                 CopyDecision::Withdraw => {

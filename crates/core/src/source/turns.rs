@@ -79,7 +79,7 @@ impl Turns {
     /// Schedules the next claim from the retry table, and adds the source table's result to `claimed`.
     pub(super) fn end_retry_turn(&mut self, now: Monotonic, order: Order, claimed: &mut Claimed) {
         let longest = match order {
-            Order::Competing => RETRY_POLL_MAX,
+            Order::Pipelined => RETRY_POLL_MAX,
             Order::PerAggregate { .. } => ORDERED_RETRY_POLL_MAX,
         };
         let is_busy = claimed.progress() > 0;

@@ -57,7 +57,7 @@ impl Source {
     fn new(settings: RelaySettings, sequence: Sequence, rows: &'static str) -> Self {
         Self {
             leader: SourceLeader::new(settings.order, settings.held_max()),
-            is_ordered: settings.order != Order::Competing,
+            is_ordered: settings.order != Order::Pipelined,
             relay: Harness::new(settings, &["a"]),
             table: Table { sequence, has_unique_id: true, has_schedule: true, ..Table::default() },
             pending: rows.split(' ').collect(),
@@ -357,7 +357,7 @@ fn the_row_decides_what_becomes_of_its_copy() {
 
         let results = [
             (!claimed.claims.is_empty(), "published"),
-            (!claimed.malformed.is_empty(), "postponed"),
+            (!claimed.to_settle.is_empty(), "postponed"),
             (!withdrawn.is_empty(), "withdrawn"),
             (decided.iter().any(|settlement| matches!(settlement.to(), Transition::Dead { .. })), "dead"),
         ];

@@ -65,8 +65,7 @@ pub async fn show(visit: &Visit<'_>) -> PageResult {
     let ids: Vec<&str> = page.items.iter().map(|found| &*found.event.event_id).collect();
     let mut turns = HashMap::new();
     if status == "NEW" && !ids.is_empty() {
-        turns =
-            find_turns(&store, outbox.append_only.as_ref(), visit.config.relay.settings.order, &ids).await?;
+        turns = find_turns(&store, outbox.source.as_ref(), visit.config.relay.settings.order, &ids).await?;
     }
     // The search shows the outcomes of an aggregate's newest events, and continues here.
     let mut outcomes = None;

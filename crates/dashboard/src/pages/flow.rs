@@ -153,7 +153,7 @@ pub fn render_other_queues(visit: &Visit<'_>, figures: &Figures) -> Markup {
 async fn render_ordered_outboxes(visit: &Visit<'_>) -> Vec<Markup> {
     let config = visit.config;
     let mut partition_tables = Vec::new();
-    if config.relay.settings.order != Order::Competing {
+    if config.relay.settings.order != Order::Pipelined {
         let mut shown = &config.outboxes[..];
         if shown.len() > MANY_OUTBOXES
             && let Ok(chosen) = visit.outbox()

@@ -142,7 +142,7 @@ async fn look_up_events(
 /// The leader of a source table publishes in sequence in every mode, but a user who states competing mode needs no order.
 fn keeps_order(config: &Config, outbox: &OutboxConfig) -> bool {
     let relay = &config.relay;
-    let is_competing = !relay.exclusive && relay.settings.order == Order::Competing;
+    let is_competing = !relay.exclusive && relay.settings.order == Order::Pipelined;
     let is_given_up = is_competing && relay.mode_origin == ModeOrigin::Stated;
     !is_given_up && relay_options(config, outbox).promises_order()
 }

@@ -45,7 +45,7 @@ pub(super) async fn outbox_finding(config: &Config, store: &Store, outbox: &Outb
 
     let fix = if outbox.retention.is_some() {
         "start a relay, or look for \"purge failed\" and \"purge waits\" in its log; `consign purge --sent --yes` deletes them at once"
-    } else if outbox.append_only.is_some() {
+    } else if outbox.source.is_some() {
         "set retention_days in [[outbox]], such as 7, which deletes no row of your source table; or 36500 to keep them on purpose"
     } else {
         "set retention_days in [[outbox]], such as 7, or 36500 to keep them on purpose"

@@ -70,7 +70,7 @@ pub(crate) fn reported(config: &Config, stored: &Problem) -> RuntimeProblem {
                 | ProblemKind::PendingDiffers
                 | ProblemKind::MarkedByOthers
         );
-        if let Some(source) = outbox.append_only.as_ref().filter(|_| is_about_source) {
+        if let Some(source) = outbox.source.as_ref().filter(|_| is_about_source) {
             problem.subject = Subject::Other(source.table.as_str().into());
         }
     }

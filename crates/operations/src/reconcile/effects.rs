@@ -95,7 +95,7 @@ pub async fn check(
     let left = left.map_err(|error| sole_owner(run, &senders).error(error))?;
 
     // The application owns a source table, and may delete sent rows at any time.
-    let has_source_table = senders.iter().any(|(_, sender)| sender.outbox.append_only.is_some());
+    let has_source_table = senders.iter().any(|(_, sender)| sender.outbox.source.is_some());
     let scope = Scope { extra: scope.extra && !has_source_table, ..scope };
     let mut outcome = compare(left, right, scope, folder, unverified).await?;
     consign_failpoint::pass("reconcile.after_compare");

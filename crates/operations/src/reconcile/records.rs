@@ -88,7 +88,7 @@ impl NotVerified {
     pub fn of_outbox(sender: &Sender) -> Option<Self> {
         let reason = if let Some(source) = sender.outbox.deleting_source() {
             format!("the published rows of {} are deleted: keep them, and mark them as sent", source.table)
-        } else if sender.outbox.on_sent == OnSent::Delete && sender.outbox.append_only.is_none() {
+        } else if sender.outbox.on_sent == OnSent::Delete && sender.outbox.source.is_none() {
             format!(
                 "outbox {:?} deletes sent events: replace on_sent = \"delete\" with retention_days",
                 sender.name

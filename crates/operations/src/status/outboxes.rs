@@ -273,9 +273,9 @@ async fn read_one(
     }
 
     let source = read_source(config, store, outbox, totals, &mut notes).await?;
-    let keeps_rows = outbox.append_only.as_ref().is_some_and(SourceTable::keeps_rows);
+    let keeps_rows = outbox.source.as_ref().is_some_and(SourceTable::keeps_rows);
     let has_pending_rows = source.as_ref().is_some_and(|source| source.waiting > 0);
-    let has_due_events = match &outbox.append_only {
+    let has_due_events = match &outbox.source {
         _ if status.oldest_pending.is_some() => true,
         // A row without a creation time has no age.
         Some(source) if has_pending_rows => count_due_rows(&table.intake(source.clone()), 1).await? > 0,
@@ -329,7 +329,7 @@ async fn read_one(
                      types no longer wait for them; add their binding or topic, or give their route `subscribers = \"optional\"`"
                 ));
             }
-            let blockers = find_blockers(&table, outbox.append_only.as_ref()).await;
+            let blockers = find_blockers(&table, outbox.source.as_ref()).await;
             let blockers =
                 notes.unless_failed(&format!("{subject}: the events that hold back others"), blockers);
             found.order.push(order_row(config, outbox, order, blockers, &unknown_outcomes));
@@ -374,14 +374,14 @@ async fn read_source(
     // These warnings are about the setup of a table that works, so they are left to `doctor`.
     const SETUP_ADVICE: [&str; 4] =
         ["append-only-counters", "retry-table-narrow", "source-index-missing", "source-rows-unchecked"];
-    let Some(table) = &outbox.append_only else { return Ok(None) };
+    let Some(table) = &outbox.source else { return Ok(None) };
     // The outbox's own table is the retry table.
     let retries = store.outbox(outbox)?;
     let source = retries.intake(table.clone());
     let status = source.status(COUNTED_MAX).await?;
 
     let findings = match totals {
-        Totals::Count => retries.append_only_findings(table).await?,
+        Totals::Count => retries.source_findings(table).await?,
         Totals::Skip => recurring_source_findings(&retries, table).await?,
     };
     // A finding without a fix says that all is well.

@@ -236,7 +236,7 @@ pub fn deletion(outbox: &OutboxConfig) -> String {
         _ if outbox.deleting_source().is_some() => {
             "published rows of the source table are not kept, and waiting ones are found only by id".into()
         }
-        _ if outbox.append_only.is_some() => {
+        _ if outbox.source.is_some() => {
             "the application may have deleted old rows of the source table".into()
         }
         (OnSent::Delete, _) => "sent rows are deleted immediately (on_sent = \"delete\")".into(),

@@ -22,7 +22,7 @@ const ROWS_MAX: u32 = 100;
 /// Traces the cancelled event that had this id. Returns whether an outbox has one.
 pub async fn trace(tracer: Tracer<'_>, report: &mut Report, failures: &mut FailedLookups, id: &str) -> bool {
     // The packages do not write to source tables.
-    for sender in tracer.places.senders.iter().filter(|sender| sender.outbox.append_only.is_none()) {
+    for sender in tracer.places.senders.iter().filter(|sender| sender.outbox.source.is_none()) {
         let Ok(store) = &sender.store else { continue };
         let traced = match query(find_newest(store, id)).await {
             Ok(Some(traced)) => traced,

@@ -8,9 +8,8 @@ use consign_store::operators::local_time::LocalTimes;
 use consign_store::{Database, Inbox};
 use futures_util::FutureExt;
 
-use super::report::{Evidence, Fact, Handoff, Report};
+use super::report::{Fact, Handoff, Report};
 use super::search::DUE_BEFORE;
-use super::sending::{BY_CURRENT_ROUTES, ONLY_STATUS};
 use crate::places::{Places, query};
 
 /// Converts the report's times to UTC, and shows a confirmed publish with the evidence of its confirmation.
@@ -77,11 +76,9 @@ async fn convert(database: Option<&Database>, times: Vec<&str>) -> LocalTimes {
 /// A confirmed publish is marked `Inferred` if its destination's name comes from the current routes. That reads as
 /// if the publish were in doubt, so restore its evidence, and put the remark after the destination's name instead.
 fn move_inference_to_place(fact: &mut Fact) {
-    if (fact.handoff, fact.evidence) == (Handoff::Broker, Evidence::Inferred)
-        && fact.text.ends_with(BY_CURRENT_ROUTES)
-    {
-        fact.text.truncate(fact.text.len() - BY_CURRENT_ROUTES.len());
-        fact.evidence = if fact.text == ONLY_STATUS { Evidence::Recorded } else { Evidence::Proved };
+    if let Some((evidence, text)) = fact.confirmation.take() {
+        fact.evidence = evidence;
+        fact.text = text;
         fact.place.push_str(" (current route)");
     }
 }

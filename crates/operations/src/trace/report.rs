@@ -91,6 +91,8 @@ pub struct Fact {
     pub text: String,
     /// The records that the text refers to.
     pub links: Vec<RecordLink>,
+    /// The evidence and the text of a confirmed publish, if only its destination's name is inferred.
+    pub confirmation: Option<(Evidence, String)>,
 }
 
 /// A fact that could not be determined.
@@ -360,7 +362,17 @@ impl<'r> TraceLines<'r> {
             at: at.cloned(),
             text: self.owner.advice(&text.into()),
             links: Vec::new(),
+            confirmation: None,
         });
+    }
+
+    /// Weakens the last fact, a confirmed publish, because the current routes may have changed since.
+    pub fn infer_destination(&mut self) {
+        if let Some(fact) = self.report.facts.last_mut() {
+            fact.confirmation = Some((fact.evidence, fact.text.clone()));
+            fact.evidence = Evidence::Inferred;
+            fact.text.push_str("; the destination's name comes from the current routes");
+        }
     }
 
     /// Records a step whose result cannot be determined.

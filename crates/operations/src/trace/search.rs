@@ -323,7 +323,7 @@ impl<'a> OutboxSearch<'a> {
             let here = (Handoff::Intent, sender.name.as_str());
             let mut lines = lines.with_owner(self.places.owner(&sender.name));
             let text = format!("no row has this {what}; {}", deletion(&sender.outbox));
-            if sender.outbox.append_only.is_some() {
+            if sender.outbox.source.is_some() {
                 lines.unknown(here, Reason::RowGone, &text);
             } else {
                 lines.fact(here, Evidence::Missing, None, text);

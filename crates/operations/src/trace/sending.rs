@@ -15,12 +15,6 @@ use super::turns::{self, Turn};
 use crate::places::Answer;
 use crate::stuck::next_attempt::WaitReason;
 
-/// Ends a line whose only inference is the name of the destination.
-pub const BY_CURRENT_ROUTES: &str = "; the destination's name comes from the current routes";
-
-/// Describes a publish whose confirmation was not logged.
-pub const ONLY_STATUS: &str = "the status is SENT, which is only set after a confirmation";
-
 /// Whether the event has reached the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BrokerCopies {
@@ -51,11 +45,12 @@ impl<'a> TracedDestination<'a> {
         }
     }
 
-    /// Weakens a statement about a confirmed publish if it names a destination that was not recorded.
-    fn qualify(self, evidence: Evidence, text: String) -> (Evidence, String) {
+    /// Records a confirmed publish to this destination.
+    fn confirm(self, lines: &mut TraceLines<'_>, evidence: Evidence, at: Option<&String>, text: &str) {
+        lines.fact((Handoff::Broker, self.name()), evidence, at, text);
         match self {
-            Self::Recorded(_) | Self::Unnamed => (evidence, text),
-            Self::Inferred(_) => (Evidence::Inferred, text + BY_CURRENT_ROUTES),
+            Self::Recorded(_) | Self::Unnamed => {}
+            Self::Inferred(_) => lines.infer_destination(),
         }
     }
 }
@@ -174,8 +169,7 @@ pub fn attempts(
             let after = attempt.took.map(|took| format!(" {} ms after the claim", took.as_millis()));
             let text =
                 format!("the destination confirmed the publish by {relay}{}", after.unwrap_or_default());
-            let (evidence, text) = destination.qualify(Evidence::Proved, text);
-            lines.fact(stage, evidence, at, text);
+            destination.confirm(lines, Evidence::Proved, at, &text);
             copies = BrokerCopies::Out;
         } else if may_have_arrived(attempt) {
             let why = FailureReason::without_unknown(attempt.detail.as_deref().unwrap_or(&attempt.outcome));
@@ -236,8 +230,8 @@ fn status_line(
     let (evidence, at, text) = match traced.status.as_str() {
         "SENT" if confirmed => return,
         "SENT" => {
-            let (evidence, text) = destination.qualify(Evidence::Recorded, ONLY_STATUS.into());
-            (evidence, traced.sent_at.as_ref(), text)
+            let text = "the status is SENT, which is only set after a confirmation";
+            return destination.confirm(lines, Evidence::Recorded, traced.sent_at.as_ref(), text);
         }
         "NEW" if confirmed => (Evidence::Missing, due, "the event is waiting to be published again".into()),
         "NEW" if is_untouched => (

@@ -16,7 +16,7 @@ pub async fn read_all(places: &Places, outbox: &str, ids: &[&str]) -> Answer<Has
 }
 
 pub(super) async fn read(sender: &Sender, ids: &[&str]) -> Answer<HashMap<String, Turn>> {
-    let source = sender.outbox.append_only.as_ref();
+    let source = sender.outbox.source.as_ref();
     query(find_turns(&sender.store.clone()?, source, sender.config.relay.settings.order, ids)).await
 }
 

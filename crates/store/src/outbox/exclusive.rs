@@ -49,7 +49,7 @@ pub struct ExclusiveOutbox<D = Database> {
     table: Arc<Mutex<Option<Arc<LeaderTable>>>>,
     /// When a standby next checks the leader lease even if no event is due.
     next_idle_takeover: Arc<tokio::sync::Mutex<Monotonic>>,
-    /// The source outbox, if this outbox is its retry table. It is only kept here for [`Self::append_only`].
+    /// The source outbox, if this outbox is its retry table. It is only kept here for [`Self::source_outbox`].
     source: Option<Arc<SourceOutbox<D>>>,
     /// A retry table is never read by sequence, because the source table's leader handles the returned rows.
     is_retry_table: bool,
@@ -119,7 +119,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
     }
 
     /// Returns the source outbox whose retry table this is. A relay must then use that outbox instead.
-    pub fn append_only(&self) -> Option<&SourceOutbox<D>> {
+    pub fn source_outbox(&self) -> Option<&SourceOutbox<D>> {
         self.source.as_deref()
     }
 
@@ -196,7 +196,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let claimed = claim(&self.outbox.shared, Arc::clone(&table.prepared), request, claimant).await?;
 
         let publishable = claimed.claims.iter().map(|claim| &claim.event().id);
-        let ids = publishable.chain(claimed.malformed.iter().map(Settlement::id));
+        let ids = publishable.chain(claimed.to_settle.iter().map(Settlement::id));
         let rows = ids.map(|id| (id.as_str().to_owned(), held)).collect();
         Ok(self.leadership.leader().receive(self.leadership.now(), leader_token, (claimed, rows)))
     }

@@ -112,12 +112,11 @@ impl OrderSettings {
         for (row, head) in rows {
             match row.claim(request) {
                 Ok(claim) if self.dead == DeadHead::Block && dead_chains.contains(&head) => {
-                    // This row is valid, but `malformed` is the list of all rows to settle without a publish.
-                    claimed.malformed.push(claim.release(DEAD_DELAY, BEHIND_MALFORMED));
+                    claimed.to_settle.push(claim.release(DEAD_DELAY, BEHIND_MALFORMED));
                 }
                 Ok(claim) => claimed.claims.push(claim),
                 Err(settlement) => {
-                    claimed.malformed.push(settlement);
+                    claimed.to_settle.push(settlement);
                     dead_chains.insert(head);
                 }
             }

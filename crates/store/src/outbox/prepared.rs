@@ -192,7 +192,6 @@ impl Prepared {
             (Flag::ROOM, shape.others.contains_key(PADDING_COLUMN)),
             (Flag::WHOLE, claims_whole),
             (Flag::LABELLED, labels_publications),
-            (Flag::VIEW, is_view),
             order_index.flag(),
             catalog::primary_key_flag(session, mapping.table(), &shape, &["event_id"]).await?,
             (Flag::ENUM_STATUS, status_column::declared(&shape.columns["status"]).is_some()),

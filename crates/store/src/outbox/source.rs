@@ -136,7 +136,7 @@ impl<D: Backend> Outbox<D> {
     ) -> SourceOutbox<D> {
         let outbox = self.with_kept_rows(&table);
         let ordered = match order {
-            Order::Competing => None,
+            Order::Pipelined => None,
             Order::PerAggregate { dead } => Some(outbox.ordered(OrderSettings { partitions: 0, dead })),
         };
         let source = Intake { is_ordered: ordered.is_some(), ..outbox.intake(table) };
@@ -159,7 +159,7 @@ impl<D: Backend> Outbox<D> {
         lease: Duration,
         held_max: usize,
     ) -> SourceOutbox<D> {
-        self.source(table, Order::Competing, relay, lease, held_max)
+        self.source(table, Order::Pipelined, relay, lease, held_max)
     }
 }
 
@@ -204,7 +204,7 @@ impl<D: Backend> SourceOutbox<D> {
         )
     }
 
-    /// Wraps this outbox in the type of exclusive mode. [`ExclusiveOutbox::append_only`] gives it back.
+    /// Wraps this outbox in the type of exclusive mode. [`ExclusiveOutbox::source_outbox`] gives it back.
     pub fn into_exclusive(self) -> ExclusiveOutbox<D> {
         self.retries.clone().with_source(self)
     }

@@ -120,7 +120,7 @@ async fn a_recall_takes_the_next_events_of_one_destination(place: Place) {
     }
     let outbox = site.outbox().await;
 
-    let recaller = Recaller::new(&outbox, Order::Competing);
+    let recaller = Recaller::new(&outbox, Order::Pipelined);
     let early = |rows_max, except: &[&str]| RecallKind::Early {
         rows_max,
         except: except.iter().map(|&it| it.into()).collect(),
@@ -170,7 +170,7 @@ async fn a_recovery_wakes_more_than_one_page_of_events_with_the_same_due_time(pl
     let columns = "event_id, aggregate_id, event_type, payload, available_at, created_at";
     site.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {}", rows.join(", "))).await;
     site.update(&format!("available_at = {}, last_error = '503{MARK}'", site.at(290_000))).await;
-    let recaller = Recaller::new(&site.outbox().await, Order::Competing);
+    let recaller = Recaller::new(&site.outbox().await, Order::Pipelined);
 
     assert_eq!(recaller.recall(MARK, &RecallKind::Recovery).await, Ok(5_100));
 }

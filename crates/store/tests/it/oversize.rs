@@ -34,7 +34,7 @@ async fn site(place: Place) -> Site {
 /// Settles the oversized event and checks that it is DEAD, with its size and the limit in the reason.
 async fn check(site: &Site, settler: &impl OutboxStore, claimed: Claimed) {
     assert_eq!(ids(&claimed), ["a", "c"]);
-    let batch = SettleBatch { settlements: claimed.malformed, repeat: false };
+    let batch = SettleBatch { settlements: claimed.to_settle, repeat: false };
     let settled = settler.settle(&batch).await.expect("the settle succeeds");
     assert!(settled.iter().all(|settled| *settled == Settled::Applied), "{settled:?}");
     let dead = site.rows("SELECT status, last_error FROM outbox_event WHERE event_id = 'b'").await;

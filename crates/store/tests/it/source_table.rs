@@ -112,7 +112,7 @@ async fn relay_of(site: &Site, table: SourceTable, order: Order) -> SourceOutbox
 }
 
 async fn relay(site: &Site) -> SourceOutbox {
-    relay_of(site, table(), Order::Competing).await
+    relay_of(site, table(), Order::Pipelined).await
 }
 
 async fn states(site: &Site) -> Vec<String> {
@@ -136,7 +136,7 @@ async fn assert_idle(relay: &SourceOutbox) {
 }
 
 async fn finding(relay: &SourceOutbox, code: &str) -> Option<consign_core::finding::Finding> {
-    let findings = relay.outbox().append_only_findings(relay.table()).await.unwrap();
+    let findings = relay.outbox().source_findings(relay.table()).await.unwrap();
     findings.into_iter().find(|finding| finding.code == code)
 }
 
@@ -171,7 +171,7 @@ async fn each_kind_of_marker_is_set_only_in_pending_rows(place: Place) {
         let marker = WhenSent::Set(vec![(name("marker"), marked)]);
         let table =
             SourceTable::minimal(name(&format!("t{number}")), vec![(name("marker"), vec![pending])], marker);
-        let relay = relay_of(&site, table, Order::Competing).await;
+        let relay = relay_of(&site, table, Order::Pipelined).await;
 
         assert_eq!(send(&relay, 9).await, "bc", "{kind}");
 
@@ -220,7 +220,7 @@ async fn a_row_is_marked_only_after_its_copy_was_confirmed(place: Place) {
 }
 
 async fn a_copy_keeps_the_publication_label_and_a_resend_changes_it(place: Place) {
-    for order in [Order::Competing, Order::PerAggregate { dead: DeadHead::Block }] {
+    for order in [Order::Pipelined, Order::PerAggregate { dead: DeadHead::Block }] {
         let site = site(place).await;
         let relay = relay_of(&site, table(), order).await;
         relay.outbox().label_publications();
@@ -340,7 +340,7 @@ async fn a_row_is_not_published_before_its_time(place: Place) {
         .await;
         let mut table = table();
         table.available_at = Some(name(column));
-        let relay = relay_of(&site, table, Order::Competing).await;
+        let relay = relay_of(&site, table, Order::Pipelined).await;
 
         assert_eq!(send(&relay, 9).await, "ab", "{column}");
 
@@ -367,7 +367,7 @@ async fn rows_that_no_relay_publishes_are_reported_and_the_suggested_index_is_fo
     site.run(&finding(&relay, "source-index-missing").await.expect("no index").fix).await;
     site.run("UPDATE jobs SET state = 'open'").await;
 
-    let findings = relay.outbox().append_only_findings(relay.table()).await.unwrap();
+    let findings = relay.outbox().source_findings(relay.table()).await.unwrap();
     assert!(findings.iter().all(|it| !it.code.starts_with("source-")), "{findings:?}");
     assert_eq!(send(&self::relay(&site).await, 9).await, "abc");
 }
@@ -376,7 +376,7 @@ async fn a_marker_that_the_table_rejects_is_reported(place: Place) {
     let site = site(place).await;
     let mut table = table();
     table.sent = WhenSent::Set(vec![(name("state"), text("sent"))]);
-    let relay = relay_of(&site, table, Order::Competing).await;
+    let relay = relay_of(&site, table, Order::Pipelined).await;
     insert(&site, "a").await;
 
     assert_eq!(send(&relay, 9).await, "a");
@@ -418,7 +418,7 @@ async fn pending_rows_can_be_deleted_instead(place: Place) {
     migrate(&site, &table).await;
     insert(&site, "a b c").await;
     site.run("UPDATE jobs SET state = 'done' WHERE id = 'a'").await;
-    let relay = relay_of(&site, table, Order::Competing).await;
+    let relay = relay_of(&site, table, Order::Pipelined).await;
     let [healthy, failing] = take(&relay, 9).await.try_into().unwrap();
 
     settle(&relay, [sent(healthy), failing.dead("bad")]).await;

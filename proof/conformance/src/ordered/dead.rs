@@ -75,8 +75,8 @@ pub async fn a_malformed_row_releases_the_later_rows_of_its_aggregate<F: Ordered
     let mut taken = ids(&claimed);
     taken.sort_unstable();
     assert_eq!(taken, ["1-0000", "2-0000"]);
-    assert_eq!(claimed.malformed.len(), 2);
-    settle(&store, claimed.malformed).await;
+    assert_eq!(claimed.to_settle.len(), 2);
+    settle(&store, claimed.to_settle).await;
     assert_eq!(fixture.status("bad").await, "DEAD");
     assert_eq!(fixture.status("1-0001").await, "NEW");
     assert!(fixture.due_in_millis("1-0001").await > 20_000 - millis_since(began));
@@ -90,7 +90,7 @@ pub async fn a_malformed_row_is_skipped_where_the_policy_says_so<F: OrderedFixtu
     let mut taken = ids(&claimed);
     taken.sort_unstable();
     assert_eq!(taken, ["1-0000", "1-0001", "2-0000"]);
-    assert_eq!(claimed.malformed.len(), 1);
+    assert_eq!(claimed.to_settle.len(), 1);
 }
 
 async fn with_malformed<F: OrderedFixture>(kind: F::Kind, dead: DeadHead) -> (F, F::Store) {

@@ -100,7 +100,7 @@ pub async fn an_empty_table_gives_an_empty_claim<F: StoreFixture>(kind: F::Kind)
 
     let claimed = claim(&fixture.store(), 10).await;
 
-    assert!(claimed.claims.is_empty() && claimed.malformed.is_empty() && !claimed.more);
+    assert!(claimed.claims.is_empty() && claimed.to_settle.is_empty() && !claimed.more);
 }
 
 /// One locked row must not starve other relays (`OneUptime/oneuptime#3117`). If locks cover the whole table,
@@ -225,9 +225,9 @@ pub async fn a_malformed_row_does_not_block_other_rows<F: StoreFixture>(kind: F:
     let claimed = claim(&store, 10).await;
 
     assert_eq!(ids(&claimed), ["fine"]);
-    let malformed: BTreeSet<&str> = claimed.malformed.iter().map(|row| row.id().as_str()).collect();
+    let malformed: BTreeSet<&str> = claimed.to_settle.iter().map(|row| row.id().as_str()).collect();
     assert_eq!(malformed, broken.iter().copied().collect());
-    settle(&store, claimed.malformed).await;
+    settle(&store, claimed.to_settle).await;
     for id in broken {
         assert_eq!(row(&fixture, id).await.status, "DEAD");
     }

@@ -14,7 +14,7 @@ use crate::waiting::within;
 
 async fn claimed_event<F: StoreFixture>(fixture: &F) -> Event {
     let claimed = within(Duration::from_mins(1), claim(&fixture.store(), 1)).await;
-    assert!(claimed.malformed.is_empty(), "{:?}", claimed.malformed);
+    assert!(claimed.to_settle.is_empty(), "{:?}", claimed.to_settle);
     claimed.claims.first().expect("a row is due").event().clone()
 }
 

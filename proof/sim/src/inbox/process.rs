@@ -364,7 +364,7 @@ impl Consumers {
         let copies = keys.len() < batch.units.len();
         self.shared.state().log.met.meet_if(copies, Met::CopiesInOneBatch);
         self.spawn(process, async move {
-            let lane = batch.lane;
+            let lane = batch.worker;
             Done::Batch(lane, worker.process(batch).await)
         });
     }

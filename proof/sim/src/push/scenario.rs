@@ -162,7 +162,7 @@ impl Scenario {
     }
 
     pub fn is_ordered(&self) -> bool {
-        self.settings.order != Order::Competing
+        self.settings.order != Order::Pipelined
     }
 
     /// Returns the symptom that a request for this type meets at this time since the start.

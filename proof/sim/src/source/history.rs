@@ -138,7 +138,7 @@ pub(super) struct DestinationHistory {
 #[derive(Debug, Default)]
 pub(super) struct History {
     pub events: Vec<Record>,
-    lanes: BTreeMap<(usize, usize), Lane>,
+    streams: BTreeMap<(usize, usize), Lane>,
     pub destinations: [DestinationHistory; 2],
     /// For each aggregate, when its last transaction ends.
     pub locked_until: BTreeMap<usize, Monotonic>,
@@ -186,27 +186,27 @@ impl History {
 }
 
 impl Environment {
-    fn lane(&self, record: &Record) -> Option<(usize, usize)> {
+    fn stream(&self, record: &Record) -> Option<(usize, usize)> {
         let has_order = self.setup.table.sequence != Sequence::Absent && !record.reuses_id;
         let destination = if self.setup.is_ordered() { 0 } else { record.destination };
         Some((record.aggregate.filter(|_| has_order)?, destination))
     }
 
     pub fn add_event(&mut self, record: Record) {
-        if let Some(lane) = self.lane(&record) {
-            self.history.lanes.entry(lane).or_default().events.push(self.history.events.len());
+        if let Some(stream) = self.stream(&record) {
+            self.history.streams.entry(stream).or_default().events.push(self.history.events.len());
         }
         self.history.events.push(record);
     }
 
     /// Returns the earlier events that this one has to wait for.
     fn predecessors(&mut self, event: usize) -> Vec<usize> {
-        let Some(lane) = self.lane(&self.history.events[event]) else { return Vec::new() };
-        let History { events, lanes, .. } = &mut self.history;
-        let lane = lanes.get_mut(&lane).expect("the event is in its lane");
+        let Some(stream) = self.stream(&self.history.events[event]) else { return Vec::new() };
+        let History { events, streams, .. } = &mut self.history;
+        let stream = streams.get_mut(&stream).expect("the event is in its stream");
         let is_passed = |earlier: &&usize| events[**earlier].may_be_overtaken;
-        lane.passed += lane.events[lane.passed..].iter().take_while(is_passed).count();
-        let earlier = lane.events[lane.passed..].iter().take_while(|earlier| **earlier < event);
+        stream.passed += stream.events[stream.passed..].iter().take_while(is_passed).count();
+        let earlier = stream.events[stream.passed..].iter().take_while(|earlier| **earlier < event);
         earlier.filter(|earlier| !is_passed(earlier)).copied().collect()
     }
 
@@ -282,8 +282,8 @@ impl Environment {
             destination.last_success = now;
             destination.failing_since.remove(&record.aggregate);
         } else {
-            let lane_since = *destination.failing_since.entry(record.aggregate).or_insert(now);
-            let since = lane_since.min(*record.first_failed_at.get_or_insert(now));
+            let stream_since = *destination.failing_since.entry(record.aggregate).or_insert(now);
+            let since = stream_since.min(*record.first_failed_at.get_or_insert(now));
             destination.had_trouble = true;
             destination.may_yield |= destination.last_success.since(since) >= PATIENCE;
         }

@@ -89,7 +89,7 @@ impl Environment {
         };
         let mut open: Vec<_> = self.retries.rows.iter().filter(|(_, retry)| is_open(retry)).collect();
         let is_due = |retry: &Retry| retry.status == Status::New && retry.due <= now;
-        if self.setup.settings.order == Order::Competing {
+        if self.setup.settings.order == Order::Pipelined {
             open.retain(|(_, retry)| is_due(retry));
             open.sort_by_key(|(_, retry)| (retry.due, retry.place));
         } else {

@@ -49,10 +49,10 @@ impl Setup {
         let order = match draw.below(6) {
             0 => Order::PerAggregate { dead: DeadHead::Block },
             1 => Order::PerAggregate { dead: DeadHead::Skip },
-            _ => Order::Competing,
+            _ => Order::Pipelined,
         };
         let sequence = match draw.below(5) {
-            0 if order == Order::Competing => Sequence::Absent,
+            0 if order == Order::Pipelined => Sequence::Absent,
             0..3 => Sequence::Serial,
             _ => Sequence::PerAggregate,
         };
@@ -92,7 +92,7 @@ impl Setup {
     }
 
     pub(super) fn is_ordered(&self) -> bool {
-        self.settings.order != Order::Competing
+        self.settings.order != Order::Pipelined
     }
 
     pub(super) fn is_large(&self) -> bool {
@@ -106,7 +106,7 @@ impl Setup {
 
 fn default_settings(order: Order) -> RelaySettings {
     let defaults = match order {
-        Order::Competing => RelaySettings::default(),
+        Order::Pipelined => RelaySettings::default(),
         Order::PerAggregate { dead } => RelaySettings::ordered(dead),
     };
     RelaySettings {

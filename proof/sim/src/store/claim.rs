@@ -47,7 +47,7 @@ impl SimStore {
             return Claimed::default();
         }
         let plan = match self.order {
-            Order::Competing => self.plan_freely(log, now, request, |_| true),
+            Order::Pipelined => self.plan_freely(log, now, request, |_| true),
             Order::PerAggregate { dead } => self.plan_in_order(log, now, request, dead),
         };
         for &number in &plan.rows {
@@ -103,11 +103,11 @@ impl SimStore {
                 // An earlier row in this claim will be marked DEAD and blocks the aggregate.
                 let claim = request.claim(event, row.attempts_begun(), age);
                 claimed
-                    .malformed
+                    .to_settle
                     .push(claim.release(DEAD_DELAY, "an earlier event of its aggregate is DEAD"));
             } else if row.kind == RowKind::Malformed {
                 log.met.meet(Met::Malformed);
-                claimed.malformed.push(request.malformed(event.id, "payload is not JSON"));
+                claimed.to_settle.push(request.malformed(event.id, "payload is not JSON"));
                 if self.order == (Order::PerAggregate { dead: DeadHead::Block }) {
                     halted.extend(row.aggregate);
                 }

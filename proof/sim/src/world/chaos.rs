@@ -114,7 +114,7 @@ impl World {
     /// Makes a relay lose the first row of an aggregate while it believes that its lease is valid. Random
     /// jumps rarely do that. Applies only in ordered mode, because a jump disables the checks I26 and I29.
     pub(super) fn jump_before_a_sweep(&mut self) {
-        if self.options.settings.order != Order::Competing && self.inject(Fault::EarlySweeps, 60) {
+        if self.options.settings.order != Order::Pipelined && self.inject(Fault::EarlySweeps, 60) {
             self.jump_by(true, self.options.settings.lease);
         }
     }

@@ -173,7 +173,7 @@ impl World {
         require!(self.log, "I12", Some(number), same, "the broker received a different payload");
         let beside = self.gone.is_some_and(|gone| gone != row.destination);
         self.log.met.meet_if(beside, Met::TakenBesideAGoneDestination);
-        if self.options.settings.order == Order::Competing || row.copies > 0 || row.was_passed {
+        if self.options.settings.order == Order::Pipelined || row.copies > 0 || row.was_passed {
             return;
         }
         let Some(aggregate) = row.aggregate else { return };

@@ -67,13 +67,13 @@ impl World {
                 || row.was_passed
                 || facts.long_locked.contains(&row.number)
         };
-        let lane = self.store.rows()[..number]
+        let stream = self.store.rows()[..number]
             .iter()
             .filter(|earlier| (earlier.aggregate, earlier.destination) == (row.aggregate, row.destination));
 
         // An edit schedules its row.
         for earlier in
-            lane.filter(|row| row.status != Status::Absent && !fails_by_itself(row) && !row.was_edited)
+            stream.filter(|row| row.status != Status::Absent && !fails_by_itself(row) && !row.was_edited)
         {
             self.log.met.meet_if(earlier.publishes > 1, Met::FollowedFailure);
             if earlier.copies == 0 && !is_in_flight(earlier) {

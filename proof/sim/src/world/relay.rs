@@ -366,7 +366,7 @@ impl World {
                 let whole = claimed.claims.iter();
                 let whole =
                     whole.map(|claim| (number(&claim.event().id), Some(from_ref(claim.event()).addr())));
-                let malformed = claimed.malformed.iter().map(|settlement| (number(settlement.id()), None));
+                let malformed = claimed.to_settle.iter().map(|settlement| (number(settlement.id()), None));
                 slot.history.unreadable.extend(malformed.clone().map(|(row, _)| row));
 
                 for (row, claim) in whole.chain(malformed) {

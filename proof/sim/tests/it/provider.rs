@@ -44,9 +44,9 @@ fn longest(results: &[EventResult], payload: Payload) -> Duration {
 #[test]
 fn a_batch_of_failing_events_ends_and_does_not_hold_up_later_events() {
     let ordered = Order::PerAggregate { dead: DeadHead::Block };
-    let cases = Symptom::ALL.map(|symptom| (symptom, 30, seconds(5), Order::Competing)).into_iter().chain([
-        (Symptom::Status(403), 6, millis(200), Order::Competing),
-        (Symptom::Status(403), 300, millis(200), Order::Competing),
+    let cases = Symptom::ALL.map(|symptom| (symptom, 30, seconds(5), Order::Pipelined)).into_iter().chain([
+        (Symptom::Status(403), 6, millis(200), Order::Pipelined),
+        (Symptom::Status(403), 300, millis(200), Order::Pipelined),
         (Symptom::Status(500), 300, millis(200), ordered),
     ]);
     for (symptom, failing, every, order) in cases {

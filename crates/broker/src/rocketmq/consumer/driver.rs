@@ -285,7 +285,7 @@ impl SourceDriver {
         if Instant::now() >= self.next_count_at && self.counting.is_empty() {
             self.next_count_at = Instant::now() + TARGETS_INTERVAL;
             let consumer = self.consumer.clone();
-            self.counting.spawn(async move { consumer.lanes(Instant::now() + CALL_WAIT).await });
+            self.counting.spawn(async move { consumer.count_poll_targets(Instant::now() + CALL_WAIT).await });
         }
     }
 

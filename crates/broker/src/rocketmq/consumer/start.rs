@@ -38,7 +38,7 @@ impl StartCheck {
     pub async fn find_obstacle(&mut self, consumer: &Consumer) -> Option<String> {
         // Query the topic's route at the proxy first, to distinguish an outage from a failure of only the admin
         // client.
-        if let Err(error) = consumer.lanes(Instant::now() + ROUTE_WAIT).await {
+        if let Err(error) = consumer.count_poll_targets(Instant::now() + ROUTE_WAIT).await {
             return Some(format!("{error}; {CONNECT_ADVICE}"));
         }
         match find_undecided(&self.group, &self.admin).await {

@@ -47,7 +47,7 @@ pub fn write_debezium_format(draft: &mut Draft, arguments: &Arguments) -> anyhow
     // Some column types need further settings to be encoded as Debezium does.
     let columns = draft.debezium.take().unwrap_or_default();
     let config = draft.config()?;
-    let tables = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
+    let tables = config.outboxes.iter().filter_map(|outbox| outbox.source.as_ref());
     for table in tables {
         let needed = config.destinations.values().flat_map(|it| it.needed_settings(table, &columns));
         needed.filter_map(|it| it.setting).for_each(|setting| draft.add(&setting));

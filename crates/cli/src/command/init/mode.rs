@@ -42,12 +42,12 @@ pub fn section(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<bool>
 
 fn lacks_usable_default(draft: &Draft) -> anyhow::Result<bool> {
     let relay = draft.config()?.relay;
-    Ok(relay.settings.order != Order::Competing && !draft.can_index_aggregates)
+    Ok(relay.settings.order != Order::Pipelined && !draft.can_index_aggregates)
 }
 
 /// Notes whether the draft's source table can have ordered mode, and fails if `--ordered yes` asks for that in vain.
 pub fn check_source_table(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<()> {
-    let table = draft.config()?.outboxes.remove(0).append_only.expect("the section was just written");
+    let table = draft.config()?.outboxes.remove(0).source.expect("the section was just written");
     ensure!(
         table.has_order() || arguments.ordered.as_deref() != Some("yes"),
         Usage(format!(
@@ -69,7 +69,7 @@ pub fn order_flags(table: &SourceTable) -> String {
 
 /// Returns the notes about the order of the events in a table with consign's own columns.
 pub fn order_notes(draft: &Draft, config: &Config, destination: ChosenDestination) -> Vec<String> {
-    let exception = if config.relay.settings.order != Order::Competing {
+    let exception = if config.relay.settings.order != Order::Pipelined {
         hold_back_note(config)
     } else if draft.keeps_order {
         return vec![

@@ -60,7 +60,7 @@ async fn compare(
     let new = RelayedTable::of_config(config, outbox.database()).await?.remove(0);
     draft.notes.extend(shared_consumer_note(&new, &records));
 
-    let table = config.outboxes[0].append_only.as_ref().map_or(outbox.mapping().table(), |it| &it.table);
+    let table = config.outboxes[0].source.as_ref().map_or(outbox.mapping().table(), |it| &it.table);
     let is_own = ReplacedConfig::read(arguments.config.file()).names_table(table.as_str(), names);
     if draft.new_table.is_some() || is_own {
         return Ok(());

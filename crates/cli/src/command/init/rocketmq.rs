@@ -64,7 +64,7 @@ pub fn write_consumer_example(draft: &mut Draft, config: &Config) {
          # docs/guides/rocketmq.md#verify-your-consumers explains how consign finds the listener's records.",
     );
     let group = cluster.groups.first().map_or("your-consumer-group", |group| group.name.as_str());
-    let source = config.outboxes.first().and_then(|outbox| outbox.append_only.as_ref());
+    let source = config.outboxes.first().and_then(|outbox| outbox.source.as_ref());
     let event_type = match source.map(|table| &table.type_source) {
         Some(TypeSource::Constant(name)) => name.as_str(),
         _ => "YourEventType",

@@ -162,7 +162,7 @@ fn confirm_deletion(draft: &Draft, table: &Existing<'_>, names: &[&str]) -> anyh
 
 /// Reads the table with the settings in the draft: its rows by state, and the first message.
 async fn run_survey(draft: &Draft, table: &Existing<'_>) -> anyhow::Result<consign_store::SourceSurvey> {
-    let source = draft.config()?.outboxes.remove(0).append_only.expect("the section was just written");
+    let source = draft.config()?.outboxes.remove(0).source.expect("the section was just written");
     table.database.survey_source(&source).await.map_err(|error| explain(table, error))
 }
 

@@ -44,7 +44,7 @@ pub struct Previewed {
 
 /// Reads the latest events of an outbox, or the one with `id`.
 pub async fn read(config: &Config, outbox: &OutboxConfig, id: Option<&str>) -> anyhow::Result<LatestEvents> {
-    let source = outbox.append_only.as_ref();
+    let source = outbox.source.as_ref();
     let database = outbox.database.as_ref().unwrap_or(&config.store.database);
     if source.is_none() && matches!(database, Database::Sqlite { path } if !path.exists()) {
         return Ok(LatestEvents::default());
@@ -85,7 +85,7 @@ impl MessagePreview {
         }
 
         let has_attributes = |it: &WireMessage| it.headers.iter().any(|(name, _)| name == OTHER_ATTRIBUTES);
-        let has_any_headers = outbox.append_only.as_ref().is_some_and(|source| source.headers.is_some());
+        let has_any_headers = outbox.source.as_ref().is_some_and(|source| source.headers.is_some());
         if has_any_headers && messages.iter().flat_map(|it| &it.message).any(has_attributes) {
             self.warnings.push(format!(
                 "only five headers of {name} become attributes on SQS and SNS, so a row with many headers can displace \

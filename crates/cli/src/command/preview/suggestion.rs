@@ -115,7 +115,7 @@ pub async fn add_settings(
     comparisons: &mut [MessagePair<'_>],
     rules: Rules<'_>,
 ) -> anyhow::Result<()> {
-    let Some(source) = &outbox.append_only else { return Ok(()) };
+    let Some(source) = &outbox.source else { return Ok(()) };
     let mut samples: Vec<_> = comparisons.iter().filter(|it| it.new.outbox == outbox.name).collect();
     // The first message of each type, with and without a difference, goes before all others.
     let mut kinds = HashSet::new();
@@ -180,7 +180,7 @@ impl SettingSearch<'_> {
             let column =
                 terms.iter().map(|term| &term.name).find(|name| self.spelling.name(name) == inferred.sql);
             let needs_column =
-                part == SettablePart::Key && self.config.relay.settings.order != Order::Competing;
+                part == SettablePart::Key && self.config.relay.settings.order != Order::Pipelined;
             if (column.is_some() || !needs_column) && self.removes_difference(&part, &inferred).await? {
                 let suggestion = self.describe(&part, &inferred, column);
                 suggestions.insert(part, suggestion);

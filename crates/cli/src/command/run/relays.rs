@@ -225,7 +225,7 @@ async fn warn_of_unsent_events(name: String, outbox: RelayOutbox) {
     const COUNTED_MAX: u32 = 100_000;
     let counting = async {
         let unsent = outbox.table().unsent().await?;
-        let source = if let RelayOutbox::Exclusive(led) = &outbox { led.append_only() } else { None };
+        let source = if let RelayOutbox::Exclusive(led) = &outbox { led.source_outbox() } else { None };
         let waiting = match source {
             Some(source) => source.intake().status(COUNTED_MAX).await?.waiting,
             None => 0,

@@ -129,7 +129,7 @@ impl SharedTasks {
     fn poll_together(&mut self, handles: &[&RelayControl], interval: Duration) -> Wakeup {
         let watched = |RelayControl { outbox, wakeup, .. }: &&RelayControl| {
             let wakeup = wakeup.clone();
-            let source = if let RelayOutbox::Exclusive(led) = outbox { led.append_only() } else { None };
+            let source = if let RelayOutbox::Exclusive(led) = outbox { led.source_outbox() } else { None };
             WatchedTable::new(outbox.table(), source, move || wakeup.wake())
         };
         let tables: Vec<WatchedTable> = handles.iter().map(watched).collect();

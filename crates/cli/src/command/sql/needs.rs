@@ -146,15 +146,15 @@ impl<'c> Needs<'c> {
             ("consign_partition", ALL),
             ("consign_relay", ALL),
         ];
-        // Repairs append events. With a source table (`append_only`), the relay inserts failed events for their
+        // Repairs append events. With a source table, the relay inserts failed events for their
         // retry.
-        if role == AccountRole::Operator || outbox.append_only.is_some() {
+        if role == AccountRole::Operator || outbox.source.is_some() {
             tables.push((&outbox.table, &[Insert]));
         }
         if config.has_effects() {
             tables.extend([("consign_effect_doubt", ALL), ("consign_effect_result", ALL)]);
         }
-        if let Some(source) = &outbox.append_only {
+        if let Some(source) = &outbox.source {
             tables.extend(self.source_tables(source));
             let columns = SourceTable::COLUMNS.into_iter().filter_map(|standard| source.expression(standard));
             for expression in columns.chain(source.header_expressions.iter().map(|(_, sql)| sql)) {

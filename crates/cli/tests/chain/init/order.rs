@@ -98,7 +98,7 @@ async fn a_backlog_from_postgres_to_kafka_is_applied_in_order_although_the_relay
 
 fn is_ordered(deployment: &Deployment) -> bool {
     Config::load(&deployment.config, &Environment::default()).unwrap().relay.settings.order
-        != Order::Competing
+        != Order::Pipelined
 }
 
 fn init_pushes(deployment: &Deployment, flags: &[&str]) -> CommandOutput {

@@ -23,7 +23,7 @@ pub fn check(
     order: Order,
     targets: &[Target],
 ) {
-    if cluster.message_type == MessageType::Fifo && order == Order::Competing {
+    if cluster.message_type == MessageType::Fifo && order == Order::Pipelined {
         checker.reject(
             &format!("destination.{name}.message_type"),
             "\"fifo\" cannot preserve order outside ordered mode, because the relay then publishes an aggregate's \

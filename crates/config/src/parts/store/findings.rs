@@ -2,7 +2,6 @@
 //!
 //! [`findings_by_outbox`] runs the checks in order: the servers, the database of `[store]` (*home*), each outbox,
 //! and then the inbox and the other tables. A *shard* is the database of an outbox with its own `url`.
-//! `OutboxConfig::append_only` is any source table.
 
 use consign_core::finding::{Finding, Severity, counted};
 use consign_core::problem::Problem;
@@ -74,8 +73,8 @@ impl Store {
         findings.extend(relay_options(config, outbox).engine_finding(store.database()).await?);
         findings.extend(store.findings().await?);
         let refusal = self.mode_finding(config, outbox).await?;
-        if let Some(table) = &outbox.append_only {
-            findings.extend(store.append_only_findings(table).await?);
+        if let Some(table) = &outbox.source {
+            findings.extend(store.source_findings(table).await?);
             // The rows cannot be read while the config does not fit the table.
             if findings.iter().all(|finding| finding.code != "append-only-table") {
                 findings.extend(
@@ -120,7 +119,7 @@ impl Store {
         if let Some(settings) = order_settings(config) {
             let mut ordered = store.ordered(settings).ordered_findings().await?;
             ordered.retain(|it| refusal.as_ref().is_none_or(|refusal| refusal.code != it.code));
-            if outbox.append_only.is_some() {
+            if outbox.source.is_some() {
                 // The source table's sequence defines the order, so do not report that the retry table's is fine.
                 ordered.retain(|it| it.code != "outbox-order-sequence" || it.severity != Severity::Fine);
             }
@@ -195,8 +194,7 @@ fn blocked_finding(outbox: &OutboxConfig, status: &OrderStatus) -> Option<Findin
     let example = &status.blocked.first()?.aggregate_id;
     let events = counted(status.blocked.iter().map(|aggregate| aggregate.waiting).sum::<u64>(), "event");
     let aggregates = counted(status.blocked.len(), "aggregate");
-    let source =
-        if outbox.append_only.is_some() { "; deleting its source row does not end the wait" } else { "" };
+    let source = if outbox.source.is_some() { "; deleting its source row does not end the wait" } else { "" };
     Some(Finding::warning(
         "order-blocked",
         &outbox.table,

@@ -59,7 +59,7 @@ pub async fn check_relayed(
         opened.table().reject_outdated_call_tables().await?;
     }
     // For a Kafka destination with a `debezium` section, warn of columns that Debezium would publish differently.
-    if let Some(table) = &outbox.append_only {
+    if let Some(table) = &outbox.source {
         for Finding { subject, text, fix, .. } in
             debezium::findings(config, opened.table().database(), table).await?
         {

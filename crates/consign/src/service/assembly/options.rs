@@ -35,8 +35,8 @@ impl RelayMode {
         match (source, order) {
             (Some(table), _) => Self::Source(Box::new(table.clone())),
             (None, Order::PerAggregate { .. }) => Self::Ordered,
-            (None, Order::Competing) if exclusive => Self::Exclusive,
-            (None, Order::Competing) => Self::Competing,
+            (None, Order::Pipelined) if exclusive => Self::Exclusive,
+            (None, Order::Pipelined) => Self::Competing,
         }
     }
 
@@ -105,7 +105,7 @@ impl RelayOptions {
             RelayMode::Ordered | RelayMode::Exclusive => true,
             RelayMode::Source(table) => {
                 let has_aggregates = table.has_aggregate_id || table.expression("aggregate_id").is_some();
-                self.settings.order != Order::Competing || table.sequence.is_some() && has_aggregates
+                self.settings.order != Order::Pipelined || table.sequence.is_some() && has_aggregates
             }
         }
     }
@@ -178,7 +178,7 @@ impl RelayOptions {
             RelayMode::Exclusive => schema = schema.with_exclusive(),
             RelayMode::Competing | RelayMode::Ordered => {}
         }
-        if self.settings.order != Order::Competing {
+        if self.settings.order != Order::Pipelined {
             schema = schema.with_order();
         }
         if makes_calls { schema.with_effects() } else { schema }
@@ -195,7 +195,7 @@ impl RelayOptions {
             }
             RelayMode::Exclusive => RelayOutbox::exclusive(outbox, settings, *partition_lease, relay_name),
             RelayMode::Source(table) => {
-                RelayOutbox::append_only(outbox, *table.clone(), settings, *partition_lease, relay_name)
+                RelayOutbox::with_source(outbox, *table.clone(), settings, *partition_lease, relay_name)
             }
         }
     }

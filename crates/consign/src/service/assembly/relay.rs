@@ -109,7 +109,7 @@ impl RelaySpec {
 
         // See `RelayOptions::admit`.
         if matches!(self.outbox, RelayOutbox::Competing(_)) {
-            self.options.settings.order = consign_core::relay::Order::Competing;
+            self.options.settings.order = consign_core::relay::Order::Pipelined;
         }
         self.outbox.record_start(self.options.mode_origin != ModeOrigin::Stated);
         self.start_purge(service, shutdown.clone());

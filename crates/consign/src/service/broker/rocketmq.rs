@@ -25,7 +25,7 @@ pub async fn open(
     needs: BrokerNeeds<'_>,
 ) -> Result<AnyBroker, OpenError> {
     let BrokerNeeds { subscriptions, declares, relay, stop, .. } = needs;
-    let ordered = relay.order != Order::Competing;
+    let ordered = relay.order != Order::Pipelined;
     let connect: Options = url.parse().map_err(OpenError::new)?;
     let admin = name_servers.map(AdminOptions::new).transpose().map_err(OpenError::new)?.map(|options| {
         let Options { credentials, tls, .. } = connect.clone();

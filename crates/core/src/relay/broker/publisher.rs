@@ -25,7 +25,7 @@ enum PublishStep {
     Skip,
     /// The row is published, unless a circuit is open.
     Start,
-    /// An earlier event of its lane has failed.
+    /// An earlier event of its stream has failed.
     ReleaseBehind,
     /// Its route is paused after refusals.
     ReleaseUntil(Monotonic),

@@ -2,11 +2,11 @@
 //! leader reads them again after a *rewind* (`order/rewind.rs`).
 //!
 //! A row is returned if its broker failed or its route is late. A row that fails by itself is retried later, and is
-//! overtaken. A *lane* is a set of rows that keep their order, usually an aggregate. The steps are:
+//! overtaken. A *stream* is a set of rows that keep their order, usually an aggregate. The steps are:
 //!
 //! 1. The engine releases a row, which settles it as unsent without counting an attempt.
-//! 2. `return_to_lane` turns that release into a return, and *stalls* the row's lane (`stall.rs`).
-//! 3. The later rows of the lane are returned too, because `holds_back` is true for them.
+//! 2. `return_to_stream` turns that release into a return, and *stalls* the row's stream (`stall.rs`).
+//! 3. The later rows of the stream are returned too, because `holds_back` is true for them.
 //! 4. The rewind waits until the stall is due and these rows are settled, and then lifts the stall.
 
 use std::collections::VecDeque;
@@ -27,9 +27,9 @@ use super::BrokerPolicy;
 use super::late_routes::longest_wait;
 
 impl<D: RandomSource> Relay<D> {
-    /// Returns whether a released row keeps its place, and stalls its lane if so. An *unstarted* row was neither
+    /// Returns whether a released row keeps its place, and stalls its stream if so. An *unstarted* row was neither
     /// published nor postponed for a reason of its own.
-    pub(crate) fn return_to_lane(
+    pub(crate) fn return_to_stream(
         &mut self,
         now: Monotonic,
         event: &Event,
@@ -48,7 +48,7 @@ impl<D: RandomSource> Relay<D> {
 
     /// Returns whether a row that fails because of this destination keeps its place in the table.
     pub(super) fn keeps_place(&self, now: Monotonic, name: &DestinationName, event: &Event) -> bool {
-        self.settings.order == Order::Competing
+        self.settings.order == Order::Pipelined
             && !self.destinations[name].policy.broker().stall.yields(now, event)
             && !Safeguard::OutageKeepsRows.is_disabled_by_test()
     }
@@ -70,13 +70,13 @@ impl<D: RandomSource> Relay<D> {
         self.broker(name).late_routes.record_failure(now, publish, wait_max)
     }
 
-    /// Returns suspected poison messages to their table if their lane is stalled. They wait to be published alone (in
+    /// Returns suspected poison messages to their table if their stream is stalled. They wait to be published alone (in
     /// *quarantine*), and would then overtake the returned row.
     pub(super) fn return_stalled_suspects(&mut self, now: Monotonic, name: &DestinationName) {
         let is_held_back = |(claim, route): &mut (Claim, Route)| {
             route.destination == *name && self.destinations[name].holds_back(claim, route)
         };
-        if let Some((claim, _)) = self.alone.take_if(is_held_back) {
+        if let Some((claim, _)) = self.suspect.waiting.take_if(is_held_back) {
             self.push_settlement(now, claim.release_behind());
         }
 
@@ -87,7 +87,7 @@ impl<D: RandomSource> Relay<D> {
         }
         let (held_back, free): (VecDeque<_>, _) = std::mem::take(suspects).into_iter().partition(
             |InFlight { pending, route, overlapped, .. }| {
-                // If a publish was alone in flight, the returned rows of its lane are all later ones, so it stays.
+                // If a publish was alone in flight, the returned rows of its stream are all later ones, so it stays.
                 // Without its quarantine, a poison message would be the probe of an open circuit for ever.
                 *overlapped && pending.lease.is_in_sequence && stall.holds_back(&pending.event, route)
             },
@@ -98,7 +98,7 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    /// Stalls the lane of a returned row, or all lanes, depending on why the row was returned.
+    /// Stalls the stream of a returned row, or all streams, depending on why the row was returned.
     fn stall_behind(
         &mut self,
         now: Monotonic,
@@ -113,12 +113,12 @@ impl<D: RandomSource> Relay<D> {
         let BrokerPolicy { stall, late_routes, throttle } = policy.broker_mut();
 
         let is_refused =
-            cause == ReleaseCause::RouteRefused && !Safeguard::PauseStallsLane.is_disabled_by_test();
+            cause == ReleaseCause::RouteRefused && !Safeguard::PauseStallsStream.is_disabled_by_test();
         if is_refused {
             let until = throttle.as_ref().and_then(|throttle| throttle.paused_until(now, event, route));
             stall.await_route(now, event, route, trial, until.unwrap_or(now));
         }
-        // A tried row has failed itself. An untried row waits for its route or lane, or else for the whole
+        // A tried row has failed itself. An untried row waits for its route or stream, or else for the whole
         // destination.
         match trial {
             Trial::Tried if cause == ReleaseCause::Unroutable => {
@@ -129,7 +129,7 @@ impl<D: RandomSource> Relay<D> {
                     late_routes.awaited_for(now, route).unwrap_or_default(),
                 );
             }
-            Trial::Tried => stall.stall_lane(now, event, route, circuit.probe_at()),
+            Trial::Tried => stall.stall_stream(now, event, route, circuit.probe_at()),
             Trial::Untried if is_refused || cause == ReleaseCause::BehindEarlierEvent => {
                 stall.record_waiting(now, event);
             }
@@ -143,7 +143,7 @@ impl<D: RandomSource> Relay<D> {
     /// Records whether the leader can reach the rows behind the returned ones. The stalls time their retries by that.
     pub(crate) fn record_reading(&mut self, now: Monotonic) {
         let is_reading_blocked = self.rewind.is_reading_blocked();
-        let can_read_on = self.backlog && !is_reading_blocked;
+        let can_read_on = self.claimer.has_backlog && !is_reading_blocked;
         for DestinationState { policy, circuit, .. } in self.brokers_mut() {
             let stall = &mut policy.broker_mut().stall;
             stall.record_reading(now, can_read_on && circuit.is_healthy());
@@ -153,15 +153,15 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    pub(crate) fn has_stalled_lanes(&self) -> bool {
-        self.brokers().any(|(_, destination)| destination.policy.broker().stall.has_stalled_lanes())
+    pub(crate) fn has_stalled_streams(&self) -> bool {
+        self.brokers().any(|(_, destination)| destination.policy.broker().stall.has_stalled_streams())
     }
 
     pub(crate) fn has_due_stall(&self, now: Monotonic) -> bool {
         self.brokers().any(|(_, destination)| destination.is_stall_due(now))
     }
 
-    /// Returns the queued rows of stalled lanes to their table. They would be published once the stall is lifted.
+    /// Returns the queued rows of stalled streams to their table. They would be published once the stall is lifted.
     pub(crate) fn return_held_back_rows(&mut self, now: Monotonic) {
         let held_back: Vec<Claim> = self.brokers_mut().flat_map(DestinationState::take_held_back).collect();
         for claim in held_back {
@@ -200,11 +200,11 @@ impl DestinationState {
         held_back
     }
 
-    /// Returns whether this row must be returned, because its lane is stalled.
+    /// Returns whether this row must be returned, because its stream is stalled.
     pub(super) fn holds_back(&self, claim: &Claim, route: &Route) -> bool {
         claim.lease.is_in_sequence
             && self.policy.broker().stall.holds_back(claim.event(), route)
-            && !Safeguard::StalledLane.is_disabled_by_test()
+            && !Safeguard::StalledStream.is_disabled_by_test()
     }
 
     /// Returns whether the stalled rows should be read again: their pause is over and the destination takes rows, or
@@ -225,7 +225,7 @@ impl DestinationState {
     }
 }
 
-/// Takes back a publish that the caller has not started, if an earlier event of its lane has failed since the engine's
+/// Takes back a publish that the caller has not started, if an earlier event of its stream has failed since the engine's
 /// command. Returns whether it did. The caller asks about all such publishes in their order.
 pub fn withdraw_if_behind<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId) -> bool {
     let withdrawn = relay.brokers_mut().find_map(|destination| {

@@ -1,21 +1,21 @@
 //! Decides which rows of one destination wait behind a failed row, and for how long, outside ordered mode.
 //!
 //! A leader keeps the order by leaving such rows pending in their table. A later *rewind* reads the table from its
-//! first pending row again (`rewind.rs`). Rows wait by *lane*: the events with one aggregate id, or without one,
+//! first pending row again (`rewind.rs`). Rows wait by *stream*: the events with one aggregate id, or without one,
 //! those with one route key.
 //!
 //! | Cause | Method | Stalls |
 //! |---|---|---|
-//! | a publish has failed | `stall_lane` | its lane |
-//! | a route is paused after refusals (`throttle.rs`) | `await_route` | the row's lane |
-//! | a topic or binding does not exist yet (`late_routes.rs`) | `await_late_route` | the lane's rows whose own route key is late |
-//! | the destination is unavailable or paused | `stall_all` | all lanes |
+//! | a publish has failed | `stall_stream` | its stream |
+//! | a route is paused after refusals (`throttle.rs`) | `await_route` | the row's stream |
+//! | a topic or binding does not exist yet (`late_routes.rs`) | `await_late_route` | the stream's rows whose own route key is late |
+//! | the destination is unavailable or paused | `stall_all` | all streams |
 //!
-//! The stalled lanes share one timer. When it is due, the rewind calls `lift`. A lane stays stalled until none of its
+//! The stalled streams share one timer. When it is due, the rewind calls `lift`. A stream stays stalled until none of its
 //! events is in flight, because each of those may still fail.
 //!
-//! An event that keeps failing while others succeed must not hold its lane for ever. For example, if one partition is down,
-//! its lanes are retried every 0.1 to 5 seconds. A minute after the destination has confirmed another event, the types that
+//! An event that keeps failing while others succeed must not hold its stream for ever. For example, if one partition is down,
+//! its streams are retried every 0.1 to 5 seconds. A minute after the destination has confirmed another event, the types that
 //! have failed *yield*: their failed rows lose their place, and are retried like any other row. Other types keep their order.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -32,11 +32,11 @@ use crate::time::Monotonic;
 /// How long an event may fail while others succeed, before they overtake it. Kafka elects a new leader for a partition
 /// in less time. A stall also stops yielding after this long without a failure.
 pub(super) const PATIENCE: Duration = Duration::from_mins(1);
-/// The bounds of the pause before a stalled lane is tried again.
+/// The bounds of the pause before a stalled stream is tried again.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// After long failures, stalled lanes are retried this long after the circuit's probe is due, so that an event of
-/// another lane can be the probe.
+/// After long failures, stalled streams are retried this long after the circuit's probe is due, so that an event of
+/// another stream can be the probe.
 const PROBE_HEAD_START: Duration = Duration::from_secs(1);
 /// Frequent rewinds can keep the leader from reaching healthy rows at the end of the table. After this long, the next
 /// rewind waits until the leader has read to the end, for at most [`PAUSE_MAX`].
@@ -47,11 +47,11 @@ const ROUTE_PAUSE_FLOOR_MAX: Duration = Duration::from_secs(1);
 /// Maximum number of event types that reads leave out, or that yield one by one.
 const TYPES_MAX: usize = 1024;
 
-fn lane<'a>(event: &'a Event, route: &'a Route) -> &'a str {
+fn stream<'a>(event: &'a Event, route: &'a Route) -> &'a str {
     event.aggregate.id.as_deref().unwrap_or(&route.key)
 }
 
-/// Returns the pause of a lane whose cause has lasted for `age`.
+/// Returns the pause of a stream whose cause has lasted for `age`.
 fn pause(age: Duration) -> Duration {
     (age / 4).clamp(PAUSE_MIN, PAUSE_MAX)
 }
@@ -61,8 +61,8 @@ fn pause(age: Duration) -> Duration {
 #[derive(Debug)]
 struct Series {
     first: EventId,
-    /// The lane of `first`. An earlier row of it may become pending again, and then fails in place of `first`.
-    lane: String,
+    /// The stream of `first`. An earlier row of it may become pending again, and then fails in place of `first`.
+    stream: String,
     began: Monotonic,
     /// When `first` was last known to wait. The application may have deleted it since.
     last_seen: Monotonic,
@@ -81,33 +81,33 @@ impl Series {
     }
 }
 
-/// The rows that wait for a late topic or binding: those with one of `keys` in one of `lanes`.
+/// The rows that wait for a late topic or binding: those with one of `keys` in one of `streams`.
 ///
 /// These are two sets and not a set of pairs, so that routes which appear together resume in the order of the table.
 #[derive(Debug, Default)]
 struct LateRows {
-    /// The lanes with an unroutable row.
-    lanes: HashSet<String>,
+    /// The streams with an unroutable row.
+    streams: HashSet<String>,
     /// The late route keys that were tried since the last rewind.
     keys: HashSet<String>,
-    /// The publish in each lane that tests a late route.
+    /// The publish in each stream that tests a late route.
     probes: HashMap<String, PublishId>,
 }
 
 impl LateRows {
     fn contains(&self, event: &Event, route: &Route) -> bool {
-        self.keys.contains(&route.key) && self.lanes.contains(lane(event, route))
+        self.keys.contains(&route.key) && self.streams.contains(stream(event, route))
     }
 
     fn insert(&mut self, event: &Event, route: &Route) {
-        self.lanes.insert(lane(event, route).to_owned());
+        self.streams.insert(stream(event, route).to_owned());
         self.keys.insert(route.key.clone());
     }
 
-    /// Ends all waits, except for the lanes and keys of these publishes.
+    /// Ends all waits, except for the streams and keys of these publishes.
     fn retain(&mut self, mut in_flight: Vec<&InFlight>) {
         in_flight.retain(|publish| self.contains(&publish.pending.event, &publish.route));
-        self.lanes.clear();
+        self.streams.clear();
         self.keys.clear();
         for publish in in_flight {
             self.insert(&publish.pending.event, &publish.route);
@@ -115,22 +115,22 @@ impl LateRows {
     }
 }
 
-/// The waiting lanes of one destination. A row that *loses its place* is retried later, and stalls no lane.
+/// The waiting streams of one destination. A row that *loses its place* is retried later, and stalls no stream.
 #[derive(Debug, Default)]
 pub(super) struct Stall {
-    /// Set while all lanes are stalled. It collects the event types that are known to have this destination, so that
+    /// Set while all streams are stalled. It collects the event types that are known to have this destination, so that
     /// the leader's reads can leave them out.
     total_stall_types: Option<BTreeSet<String>>,
-    /// The lanes whose rows all wait.
-    lanes: HashSet<String>,
+    /// The streams whose rows all wait.
+    streams: HashSet<String>,
     late: LateRows,
-    /// When the stalled lanes are tried again.
-    retry_lanes_at: Monotonic,
-    /// When the first of `lanes` began to wait for a paused route.
+    /// When the stalled streams are tried again.
+    retry_streams_at: Monotonic,
+    /// When the first of `streams` began to wait for a paused route.
     awaits_route_since: Option<Monotonic>,
-    /// The key of that route, unless the lanes wait for several.
+    /// The key of that route, unless the streams wait for several.
     awaited_route_key: Option<String>,
-    /// Since when lanes have stalled without the leader reaching the end of the table.
+    /// Since when streams have stalled without the leader reaching the end of the table.
     unread_since: Option<Monotonic>,
     series: Option<Series>,
     /// Until when the failed rows of each event type, or of all types, lose their place.
@@ -140,32 +140,32 @@ pub(super) struct Stall {
 
 impl Stall {
     pub(super) fn is_active(&self) -> bool {
-        self.total_stall_types.is_some() || self.has_stalled_lanes()
+        self.total_stall_types.is_some() || self.has_stalled_streams()
     }
 
-    pub(super) fn has_stalled_lanes(&self) -> bool {
-        !self.lanes.is_empty() || !self.late.lanes.is_empty()
+    pub(super) fn has_stalled_streams(&self) -> bool {
+        !self.streams.is_empty() || !self.late.streams.is_empty()
     }
 
     pub(super) const fn is_total(&self) -> bool {
         self.total_stall_types.is_some()
     }
 
-    /// Returns the event types that the leader need not read while all lanes are stalled.
+    /// Returns the event types that the leader need not read while all streams are stalled.
     pub(super) fn types(&self) -> impl Iterator<Item = &String> {
         self.total_stall_types.iter().flatten()
     }
 
     /// Returns whether this event must wait for an earlier one that has gone back to the table.
     pub(super) fn holds_back(&self, event: &Event, route: &Route) -> bool {
-        self.is_total() || self.lanes.contains(lane(event, route)) || self.late.contains(event, route)
+        self.is_total() || self.streams.contains(stream(event, route)) || self.late.contains(event, route)
     }
 
     /// Returns whether the publish `id` would overtake a row that has gone back to the table.
     pub(super) fn is_behind_returned_row(&self, id: PublishId, event: &Event, route: &Route) -> bool {
-        let lane = lane(event, route);
-        self.lanes.contains(lane)
-            || self.late.contains(event, route) && self.late.probes.get(lane) != Some(&id)
+        let stream = stream(event, route);
+        self.streams.contains(stream)
+            || self.late.contains(event, route) && self.late.probes.get(stream) != Some(&id)
     }
 
     /// Returns whether this event's row loses its place if it fails.
@@ -197,13 +197,13 @@ impl Stall {
         let types = self.series.take().into_iter().flat_map(|series| series.types);
         self.yielding_types.retain(|_, until| now < *until);
         self.yielding_types.extend(types.map(|event_type| (event_type, now.plus(PATIENCE))));
-        self.retry_lanes_at = now;
+        self.retry_streams_at = now;
         if self.yielding_types.len() >= TYPES_MAX {
             self.yield_all(now);
         }
     }
 
-    /// Stalls all lanes, because the destination could not take this event.
+    /// Stalls all streams, because the destination could not take this event.
     pub(super) fn stall_all(&mut self, now: Monotonic, event: &Event) {
         self.total_stall_types.get_or_insert_default();
         self.record_waiting(now, event);
@@ -224,7 +224,7 @@ impl Stall {
         }
     }
 
-    /// Stalls the lane of a row whose route is paused `until` then. The rewind at that time makes the first row the
+    /// Stalls the stream of a row whose route is paused `until` then. The rewind at that time makes the first row the
     /// probe. `trial` says whether the route has refused this row, or whether the row was released unpublished.
     pub(super) fn await_route(
         &mut self,
@@ -241,16 +241,16 @@ impl Stall {
         }
         self.awaits_route_since.get_or_insert(now);
         self.awaited_route_key.take_if(|key| *key != route.key);
-        if !self.has_stalled_lanes() {
+        if !self.has_stalled_streams() {
             self.awaited_route_key = Some(route.key.clone());
-            self.retry_lanes_at = until;
-        } else if trial == Trial::Tried && self.awaited_route_key.is_some() && now < self.retry_lanes_at {
+            self.retry_streams_at = until;
+        } else if trial == Trial::Tried && self.awaited_route_key.is_some() && now < self.retry_streams_at {
             // This refusal may have paused the route, so that an earlier rewind would publish nothing.
-            self.retry_lanes_at = until;
+            self.retry_streams_at = until;
         } else {
-            self.retry_lanes_at = self.retry_lanes_at.min(until);
+            self.retry_streams_at = self.retry_streams_at.min(until);
         }
-        self.lanes.insert(lane(event, route).to_owned());
+        self.streams.insert(stream(event, route).to_owned());
     }
 
     /// Returns the pause for the age of the current series, or the shortest pause if there is none.
@@ -260,38 +260,38 @@ impl Stall {
 
     /// Records an unroutable row whose route has been late for `age`.
     pub(super) fn await_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
-        if !self.has_stalled_lanes() {
-            self.retry_lanes_at = now.plus(pause(age));
+        if !self.has_stalled_streams() {
+            self.retry_streams_at = now.plus(pause(age));
         }
         self.late.insert(event, route);
     }
 
-    /// Records a publish to a late route. The rest of its lane stays queued until the outcome: if the route appeared
+    /// Records a publish to a late route. The rest of its stream stays queued until the outcome: if the route appeared
     /// between two publishes, the second event would overtake the first.
     pub(super) fn start_probe(&mut self, id: PublishId, event: &Event, route: &Route) {
-        let lane = lane(event, route);
+        let stream = stream(event, route);
         // This event passes an unroutable one, in case only its own route has appeared. One such test is enough.
-        if self.late.lanes.contains(lane) {
+        if self.late.streams.contains(stream) {
             self.late.insert(event, route);
         }
-        self.late.probes.insert(lane.to_owned(), id);
+        self.late.probes.insert(stream.to_owned(), id);
     }
 
     pub(super) fn awaits_probe(&self, event: &Event, route: &Route) -> bool {
-        self.late.probes.contains_key(lane(event, route))
+        self.late.probes.contains_key(stream(event, route))
     }
 
     /// Records the end of any publish.
     pub(super) fn record_end(&mut self, id: PublishId, publish: &InFlight) {
-        let lane = lane(&publish.pending.event, &publish.route);
-        if self.late.probes.get(lane) == Some(&id) {
-            self.late.probes.remove(lane);
+        let stream = stream(&publish.pending.event, &publish.route);
+        if self.late.probes.get(stream) == Some(&id) {
+            self.late.probes.remove(stream);
         }
     }
 
-    /// Shortens the pause of the stalled lanes, because its cause has ended.
+    /// Shortens the pause of the stalled streams, because its cause has ended.
     pub(super) fn retry_soon(&mut self, now: Monotonic) {
-        self.retry_lanes_at = self.retry_lanes_at.min(now.plus(PAUSE_MIN));
+        self.retry_streams_at = self.retry_streams_at.min(now.plus(PAUSE_MIN));
     }
 
     /// Records that so many rows wait that the leader cannot read past them. No other event can succeed then, so
@@ -310,23 +310,23 @@ impl Stall {
     pub(super) fn record_reading(&mut self, now: Monotonic, has_unread_rows: bool) {
         if !has_unread_rows {
             self.unread_since = None;
-        } else if self.has_stalled_lanes() {
+        } else if self.has_stalled_streams() {
             self.unread_since.get_or_insert(now);
         }
     }
 
-    /// Returns `retry_lanes_at`, or a later time if the leader must first read on (see [`UNREAD_MAX`]).
-    fn lanes_due_at(&self) -> Monotonic {
+    /// Returns `retry_streams_at`, or a later time if the leader must first read on (see [`UNREAD_MAX`]).
+    fn streams_due_at(&self) -> Monotonic {
         match self.unread_since.map(|since| since.plus(UNREAD_MAX)) {
-            Some(overdue) if overdue <= self.retry_lanes_at => {
-                self.retry_lanes_at.max(overdue.plus(PAUSE_MAX))
+            Some(overdue) if overdue <= self.retry_streams_at => {
+                self.retry_streams_at.max(overdue.plus(PAUSE_MAX))
             }
-            Some(_) | None => self.retry_lanes_at,
+            Some(_) | None => self.retry_streams_at,
         }
     }
 
-    /// Stalls the lane of a failed publish. `probe_at` is the time of the next probe if the circuit is open.
-    pub(super) fn stall_lane(
+    /// Stalls the stream of a failed publish. `probe_at` is the time of the next probe if the circuit is open.
+    pub(super) fn stall_stream(
         &mut self,
         now: Monotonic,
         event: &Event,
@@ -338,7 +338,7 @@ impl Stall {
         self.series.take_if(|series| now.since(series.last_seen) >= PATIENCE);
         let series = self.series.get_or_insert_with(|| Series {
             first: event.id.clone(),
-            lane: lane(event, route).to_owned(),
+            stream: stream(event, route).to_owned(),
             began: now,
             last_seen: now,
             others_succeeded: None,
@@ -347,19 +347,19 @@ impl Stall {
         series.record_type(event);
 
         let age = now.since(series.began);
-        // A failure in another lane does not show that `first` still fails.
-        let is_events_fault = series.lane == lane(event, route)
+        // A failure in another stream does not show that `first` still fails.
+        let is_events_fault = series.stream == stream(event, route)
             && series.others_succeeded.is_some_and(|(first, last)| last.since(first) >= PATIENCE);
 
-        if !self.has_stalled_lanes() {
-            self.retry_lanes_at = now.plus(pause(age));
+        if !self.has_stalled_streams() {
+            self.retry_streams_at = now.plus(pause(age));
         }
         // If the first event always probed, a fault of its own would keep the circuit open for all.
         if let Some(probe_at) = probe_at.filter(|_| age >= PATIENCE / 2) {
-            self.retry_lanes_at = probe_at.plus(PROBE_HEAD_START);
+            self.retry_streams_at = probe_at.plus(PROBE_HEAD_START);
         }
 
-        self.lanes.insert(lane(event, route).to_owned());
+        self.streams.insert(stream(event, route).to_owned());
         if is_events_fault && !Safeguard::StallYields.is_disabled_by_test() {
             self.yield_series(now);
         }
@@ -375,7 +375,7 @@ impl Stall {
 
     /// Forgets what was learned about single events, because the adapter has lost or regained its connection.
     pub(super) fn record_connection_change(&mut self, now: Monotonic) {
-        self.retry_lanes_at = now;
+        self.retry_streams_at = now;
         if let Some(series) = &mut self.series {
             series.last_seen = now;
             series.others_succeeded = None;
@@ -388,24 +388,24 @@ impl Stall {
         if self.total_stall_types.is_some() {
             Some(Monotonic::default())
         } else {
-            self.has_stalled_lanes().then(|| self.lanes_due_at())
+            self.has_stalled_streams().then(|| self.streams_due_at())
         }
     }
 
     /// Ends the stalls that are due. Only a rewind may do that.
     pub(super) fn lift<'a>(&mut self, now: Monotonic, in_flight: impl Iterator<Item = &'a InFlight>) {
         self.total_stall_types = None;
-        if now >= self.retry_lanes_at || self.yields_all(now) {
-            // Keep the lanes with a publish in flight, unless a failed row would lose its place anyway.
+        if now >= self.retry_streams_at || self.yields_all(now) {
+            // Keep the streams with a publish in flight, unless a failed row would lose its place anyway.
             let in_flight: Vec<_> = in_flight
                 .filter(|publish| publish.pending.lease.is_in_sequence && !self.yields_all(now))
                 .collect();
             let busy: HashSet<&str> =
-                in_flight.iter().map(|publish| lane(&publish.pending.event, &publish.route)).collect();
-            self.lanes.retain(|lane| busy.contains(lane.as_str()));
+                in_flight.iter().map(|publish| stream(&publish.pending.event, &publish.route)).collect();
+            self.streams.retain(|stream| busy.contains(stream.as_str()));
             self.late.retain(in_flight);
 
-            self.retry_lanes_at = now.plus(self.pause_of_series(now));
+            self.retry_streams_at = now.plus(self.pause_of_series(now));
             self.awaits_route_since = None;
             self.awaited_route_key = None;
             // The leader has had its extra time to reach the end of the table, so start that count again.

@@ -181,8 +181,8 @@ impl<D: RandomSource> Relay<D> {
             .destinations
             .values()
             .all(|destination| destination.circuit.admission(now) == Admission::Full)
-            && !self.claim_backoff.is_failing()
-            && !self.settle_backoff.is_failing()
+            && !self.claimer.backoff.is_failing()
+            && !self.settler.backoff.is_failing()
             && !self.route_circuits.any_open();
         self.handover.entries(&self.routes, healthy)
     }

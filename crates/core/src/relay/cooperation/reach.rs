@@ -99,8 +99,8 @@ impl<D: RandomSource> Relay<D> {
                 !broker.circuit.is_unavailable() && now.since(broker.readiness_changed_at) >= lease
             })
         };
-        let can_publish = !self.claim_backoff.is_failing()
-            && !self.settle_backoff.is_failing()
+        let can_publish = !self.claimer.backoff.is_failing()
+            && !self.settler.backoff.is_failing()
             && self.handover.standby().is_none();
         can_publish && reached.split_whitespace().all(reaches) && lacking.split_whitespace().any(reaches)
     }

@@ -125,13 +125,13 @@ impl<D: RandomSource> Relay<D> {
         let wanted = &mut self.route_waits.recalls;
         if self.waits == Waits::UntilWoken {
             wanted.retain(|earlier| earlier.awaited != awaited);
-            wanted.push_back(WantedRecall { awaited, settlements: self.queued_settlements });
+            wanted.push_back(WantedRecall { awaited, settlements: self.settler.queued_results });
         }
     }
 
     /// Returns the next recall that can start.
     pub(crate) fn start_route_recall(&mut self) -> Option<Recall> {
-        let written = self.written_settlements();
+        let written = self.settler.written_results();
         let WantedRecall { awaited, .. } =
             self.route_waits.recalls.pop_front_if(|wanted| wanted.settlements <= written)?;
         Some(Recall { awaited: Awaited::Route(awaited), kind: RecallKind::Recovery })

@@ -267,12 +267,12 @@ impl<D: RandomSource> Relay<D> {
 
     /// Returns whether a waiting lane may have got a quota since the last claim.
     pub(crate) fn may_refill_lanes(&self) -> bool {
-        self.lane_claims.has_freed_slot && !self.claim_backoff.is_failing()
+        self.lane_claims.has_freed_slot && !self.claimer.backoff.is_failing()
     }
 
     /// Plans a claim of at most `limit` rows, and returns its limit and quotas. Returns `None` if it must not start yet.
     pub(crate) fn plan_lanes(&mut self, now: Monotonic, limit: u32) -> Option<(u32, Option<Arc<Quotas>>)> {
-        let is_due = now >= self.claim_due;
+        let is_due = now >= self.claimer.due;
         self.lane_claims.has_freed_slot = false;
         let has_waiting_lanes =
             self.http_destinations().any(|(_, http)| http.waiting_lanes().next().is_some());
@@ -292,14 +292,14 @@ impl<D: RandomSource> Relay<D> {
         let kind = match dedicated {
             Some(_) => ClaimKind::Dedicated,
             None if Safeguard::LookBehind.is_disabled_by_test() => ClaimKind::Ordinary,
-            None if self.backlog && last_kind != ClaimKind::LookBehind && now >= next_look => {
+            None if self.claimer.has_backlog && last_kind != ClaimKind::LookBehind && now >= next_look => {
                 ClaimKind::LookBehind
             }
             None => ClaimKind::Ordinary,
         };
         let (quotas, refill_rows) = dedicated.unwrap_or_else(|| self.quotas(now, kind));
         if refill_rows == 0 && (!is_due || quotas.is_filtered() && now < next_look) {
-            self.claim_due = if is_due { next_look } else { self.claim_due };
+            self.claimer.due = if is_due { next_look } else { self.claimer.due };
             return None;
         }
 
@@ -330,7 +330,7 @@ impl<D: RandomSource> Relay<D> {
     pub(crate) fn record_lanes(&mut self, now: Monotonic, claimed: &Claimed) {
         let Some(quotas) = self.lane_claims.quotas.clone() else { return };
         let claims = &mut self.lane_claims;
-        claims.took = now.since(self.claim_limit.began);
+        claims.took = now.since(self.claimer.limit.began);
         claims.passed.extend(claimed.left.iter().cloned());
         if !claimed.more && (quotas.is_filtered() || claims.kind == ClaimKind::LookBehind) {
             claims.next_look = now.plus(LOOK_INTERVAL_MIN.max(3 * claims.took));
@@ -383,7 +383,7 @@ impl<D: RandomSource> Relay<D> {
             state.has_filled_claim |= claimed.more;
         }
         if has_found_lane {
-            self.claim_due = if claimed.more { now } else { self.claim_due };
+            self.claimer.due = if claimed.more { now } else { self.claimer.due };
             self.lane_claims.has_freed_slot = true;
         }
     }

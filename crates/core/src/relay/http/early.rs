@@ -76,7 +76,7 @@ impl<D: RandomSource> Relay<D> {
         if self.waits != Waits::UntilWoken || self.destinations[&name].paused.is_some() {
             return None;
         }
-        let written = self.written_settlements();
+        let written = self.settler.written_results();
         let has_claimed_since = self.recall != RecallState::Unclaimed;
         let http = self.http(&name);
         if let Some((event, _)) = http.early.late_successes.pop_if(|(_, settlements)| *settlements <= written)

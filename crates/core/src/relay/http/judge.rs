@@ -149,11 +149,11 @@ impl HttpPolicy {
 impl<D: RandomSource> Relay<D> {
     pub(crate) fn judge_call(&mut self, now: Monotonic, id: PublishId, publish: InFlight, outcome: Outcome) {
         let name = &publish.route.destination.clone();
-        let settlements = self.queued_settlements;
+        let settlements = self.settler.queued_results;
         let unroutable = self.retry_policy(&publish.pending.event, name).unroutable;
         self.lane_claims.has_freed_slot = true;
         if publish.mode == PublishMode::Quarantine {
-            self.suspect_settled_with = Some(settlements + 1);
+            self.suspect.settled_with = Some(settlements + 1);
         }
         let http = self.http(name);
         let call = http.calls[&id].clone();

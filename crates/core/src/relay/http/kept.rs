@@ -99,8 +99,8 @@ impl<D: RandomSource> Relay<D> {
             let Policy::Http(http) = &mut destination.policy else { continue };
             let Some(call) = http.end_call(now, id) else { continue };
             if matches!(outcome, Outcome::Confirmed(_)) {
-                http.record_success(now, &call, self.queued_settlements);
-                http.early.record_late_success(call.event, self.queued_settlements);
+                http.record_success(now, &call, self.settler.queued_results);
+                http.early.record_late_success(call.event, self.settler.queued_results);
             }
         }
         self.lane_claims.has_freed_slot = true;

@@ -173,7 +173,7 @@ impl Chains {
 
     /// Adds a claim to its aggregate's chain. Returns the claim if it can be published now.
     pub(crate) fn add_claim(&mut self, claim: Claim, routes: &RouteTable) -> Option<Claim> {
-        if self.order == Order::Competing || Safeguard::Chain.is_disabled_by_test() {
+        if self.order == Order::Pipelined || Safeguard::Chain.is_disabled_by_test() {
             return Some(claim);
         }
         let aggregate = &claim.event.aggregate;
@@ -221,7 +221,7 @@ impl Chains {
         let (delay, why) = match (settlement.to(), self.order) {
             (Transition::Sent(_), _)
             | (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Skip })
-            | (_, Order::Competing) => return Vec::new(),
+            | (_, Order::Pipelined) => return Vec::new(),
             (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Block })
                 if settlement.unblocks()
                     || !self.waits_for_dead_letter(settlement)
@@ -302,7 +302,7 @@ impl<D: RandomSource> Relay<D> {
     fn record_chain_end(&mut self, now: Monotonic, last: &Settlement) {
         let may_have_followers = !last.is_younger_than(WATCHED_AGE, now, self.settings.lease)
             || now < self.chains.reports_all_until
-            || self.backlog
+            || self.claimer.has_backlog
             || self.routes.selects_types();
         if may_have_followers && !Safeguard::WakeFollowers.is_disabled_by_test() {
             self.chains.finished.push(last.id().clone());

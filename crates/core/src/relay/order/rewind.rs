@@ -68,15 +68,15 @@ impl<D: RandomSource> Relay<D> {
         let is_unstarted = settlement.trial() == Trial::Untried && (is_behind || delay.is_zero());
 
         let route = self.routes.resolve(&event).ok();
-        let has_lanes = |route: &Route| {
-            self.settings.order == Order::Competing
+        let has_streams = |route: &Route| {
+            self.settings.order == Order::Pipelined
                 && self.destinations[&route.destination].policy.is_broker()
         };
-        let is_returned = match route.filter(has_lanes) {
+        let is_returned = match route.filter(has_streams) {
             // A route's circuit may stay open for a long time, so its rows lose their place.
             _ if cause == ReleaseCause::RouteOpen => false,
-            Some(route) => self.return_to_lane(now, &event, &route, settlement, is_unstarted),
-            // Ordered mode, an HTTP call, or no route: no stalled lane will ask for the rewind.
+            Some(route) => self.return_to_stream(now, &event, &route, settlement, is_unstarted),
+            // Ordered mode, an HTTP call, or no route: no stalled stream will ask for the rewind.
             None => {
                 self.rewind.is_pending |= is_unstarted;
                 is_unstarted
@@ -92,14 +92,14 @@ impl<D: RandomSource> Relay<D> {
         let was_reading_blocked = self.rewind.is_reading_blocked();
         self.record_reading(now);
         self.rewind.is_pending |= self.chains.has_stalled_aggregates() || self.has_due_stall(now);
-        if !self.rewind.is_pending || self.claiming {
+        if !self.rewind.is_pending || self.claimer.is_running {
             return;
         }
 
         self.return_held_back_rows(now);
-        let unsettled = self.unsettled.iter().flat_map(|batch| &batch.settlements);
-        let is_unsettled = self.settling > 0 && self.rewind.awaits_settle
-            || self.settlements.iter().chain(unsettled).any(precedes_rewind);
+        let unsettled = self.settler.failed_batches.iter().flat_map(|batch| &batch.settlements);
+        let is_unsettled = self.settler.rows_in_write > 0 && self.rewind.awaits_settle
+            || self.settler.results.iter().chain(unsettled).any(precedes_rewind);
         if is_unsettled && !Safeguard::RewindAwaitsSettles.is_disabled_by_test() {
             return;
         }

@@ -13,9 +13,10 @@ use crate::failure::FailureReason;
 use crate::lease::{Claim, ClaimRequest};
 use crate::ports::{Claimed, StoreError};
 use crate::relay::destination::DestinationState;
+use crate::relay::failures::backoff::Backoff;
 use crate::relay::failures::circuit::Admission;
 use crate::relay::failures::recall::RecallState;
-use crate::relay::path::sizing::AUTOMATIC_BATCH_ROWS;
+use crate::relay::path::sizing::{AUTOMATIC_BATCH_ROWS, ClaimLimit};
 use crate::relay::settings::{DeadHead, Order, RelaySettings};
 use crate::relay::{Command, Relay, RelayPhase, Report};
 use crate::route::DestinationName;
@@ -30,18 +31,45 @@ const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
 /// The lease token of every claim in the mutation test that reuses tokens.
 const MUTANT_TOKEN: [u8; 16] = [7; 16];
 
+/// The running claim, and the time of the next one.
+#[derive(Debug)]
+pub(crate) struct Claimer {
+    pub(crate) is_running: bool,
+    /// Whether the last claim left due rows behind.
+    pub(crate) has_backlog: bool,
+    pub(crate) due: Monotonic,
+    pub(crate) backoff: Backoff,
+    /// The current interval between claims.
+    pub(crate) poll: Duration,
+    /// Shrinks the claims while payloads are large.
+    pub(crate) limit: ClaimLimit,
+}
+
+impl Claimer {
+    pub(crate) fn new(now: Monotonic, poll: Duration) -> Self {
+        Self {
+            is_running: false,
+            has_backlog: false,
+            due: now,
+            backoff: Backoff::default(),
+            poll,
+            limit: ClaimLimit::default(),
+        }
+    }
+}
+
 impl<D: RandomSource> Relay<D> {
     /// Returns whether the relay may claim, and has room for a full batch in both rows and bytes.
     pub(crate) fn has_capacity(&self) -> bool {
         let held_bytes = self.held_bytes();
         let RelaySettings { batch_bytes, held_bytes: held_bytes_max, .. } = self.settings;
         // A suspected poison message goes to a broker while the relay holds no other row of a broker.
-        let has_suspect = self.alone.is_some() || self.alone_publish.is_some();
+        let has_suspect = self.suspect.waiting.is_some() || self.suspect.publish.is_some();
         let draining = self.phase != RelayPhase::Running && !Safeguard::NoClaimInDrain.is_disabled_by_test();
-        let claiming = self.claiming && !Safeguard::OneClaim.is_disabled_by_test();
+        let claiming = self.claimer.is_running && !Safeguard::OneClaim.is_disabled_by_test();
         // Do not claim more rows while results cannot be recorded.
         let unsettled =
-            self.settle_backoff.is_failing() && !Safeguard::NoClaimWhileUnsettled.is_disabled_by_test();
+            self.settler.backoff.is_failing() && !Safeguard::NoClaimWhileUnsettled.is_disabled_by_test();
         !draining
             && !claiming
             && !unsettled
@@ -75,8 +103,8 @@ impl<D: RandomSource> Relay<D> {
         let taking_rows = self.destinations.values().filter(|destination| destination.takes_rows());
         let mut admissions = taking_rows.map(|destination| destination.claim_admission(now));
         let probe = admissions.clone().any(|admission| admission == Admission::Probe);
-        let may_skip_rows = self.destinations.len() > 1 || self.has_stalled_lanes();
-        let rows = self.sizes().batch_rows.min(self.claim_limit.rows);
+        let may_skip_rows = self.destinations.len() > 1 || self.has_stalled_streams();
+        let rows = self.sizes().batch_rows.min(self.claimer.limit.rows);
         if admissions.any(|admission| admission == Admission::Full) || self.destinations.is_empty() {
             Some(rows)
         } else {
@@ -89,7 +117,7 @@ impl<D: RandomSource> Relay<D> {
     pub(crate) fn refill_limit(&self, limit: u32) -> u32 {
         let room = u32::try_from(self.sizes().held_rows.saturating_sub(self.held())).unwrap_or(u32::MAX);
         if self.settings.batch_rows == AUTOMATIC_BATCH_ROWS {
-            room.min(self.claim_limit.rows).max(limit)
+            room.min(self.claimer.limit.rows).max(limit)
         } else {
             limit
         }
@@ -97,7 +125,7 @@ impl<D: RandomSource> Relay<D> {
 
     /// Emits the command to claim, if a claim is due and allowed.
     pub(crate) fn claim(&mut self, now: Monotonic) {
-        if now < self.claim_due && !self.may_refill_lanes() || self.handover.standby().is_some() {
+        if now < self.claimer.due && !self.may_refill_lanes() || self.handover.standby().is_some() {
             return;
         }
         let Some(limit) = self.claim_size(now) else { return };
@@ -111,43 +139,43 @@ impl<D: RandomSource> Relay<D> {
         request.quotas = quotas;
         request.finished = self.chains.take_finished();
         request.confirmed_types = self.chains.confirmed_types();
-        self.claiming = true;
-        self.claim_limit.record_request(now, limit);
+        self.claimer.is_running = true;
+        self.claimer.limit.record_request(now, limit);
         self.commands.push_back(Command::Claim(request));
     }
 
     /// Schedules the next claim, and routes the claimed rows. The poll interval doubles while claims find
     /// nothing.
     pub(crate) fn handle_claimed(&mut self, now: Monotonic, claimed: Claimed) {
-        self.claiming = false;
-        self.backlog = claimed.more;
+        self.claimer.is_running = false;
+        self.claimer.has_backlog = claimed.more;
         // This claim may have fetched the rows that a *recall* has made due early, so the next recall can start.
         if self.recall == RecallState::Unclaimed {
             self.recall = RecallState::Ready;
         }
 
         self.route_waits.record_claim();
-        self.claim_limit.record_rows(&claimed, self.settings.batch_bytes);
-        self.claim_backoff.record_success();
+        self.claimer.limit.record_rows(&claimed, self.settings.batch_bytes);
+        self.claimer.backoff.record_success();
 
-        let rows = claimed.claims.len() + claimed.malformed.len();
+        let rows = claimed.claims.len() + claimed.to_settle.len();
         self.totals.claimed += rows as u64;
         let progress = claimed.progress();
-        self.poll = if progress == 0 {
-            self.settings.bounded_poll(self.poll * 2)
+        self.claimer.poll = if progress == 0 {
+            self.settings.bounded_poll(self.claimer.poll * 2)
         } else {
             self.settings.shortest_poll()
         };
         // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
         // A chain that has ended during this claim may have blocked some of its rows.
         let may_find_rows = claimed.more && progress > 0 || self.chains.has_finished();
-        self.claim_due = if may_find_rows { now } else { now.plus(self.poll) };
+        self.claimer.due = if may_find_rows { now } else { now.plus(self.claimer.poll) };
         self.record_lanes(now, &claimed);
         if claimed.deferred > 0 {
             self.chains.record_postponement(now);
         }
 
-        for settlement in claimed.malformed {
+        for settlement in claimed.to_settle {
             let settlement = self.postpone_if_systemic(now, settlement);
             self.push_settlement(now, settlement);
         }
@@ -174,7 +202,7 @@ impl<D: RandomSource> Relay<D> {
         let skips = self.settings.order == Order::PerAggregate { dead: DeadHead::Skip };
         let why = match settlement.to() {
             Transition::Dead { reason }
-                if !skips && !self.unreadable.is_at_fault(settlement.id(), now, self.sent_at) =>
+                if !skips && !self.unreadable.is_at_fault(settlement.id(), now, self.settler.sent_at) =>
             {
                 reason.clone()
             }
@@ -213,11 +241,11 @@ impl<D: RandomSource> Relay<D> {
             Ok(route) if !claim.suspect || Safeguard::SuspectAlone.is_disabled_by_test() => {
                 self.queue_claim(now, claim, route);
             }
-            Ok(_) if self.alone.is_some() || self.has_suspect_call() => {
+            Ok(_) if self.suspect.waiting.is_some() || self.has_suspect_call() => {
                 self.push_settlement(now, claim.release(Duration::ZERO, FailureReason::AnotherSuspectFirst));
             }
             Ok(route) if self.destinations[&route.destination].policy.is_broker() => {
-                self.alone = Some((claim, route));
+                self.suspect.waiting = Some((claim, route));
             }
             Ok(route) => self.queue_claim(now, claim, route),
         }
@@ -231,18 +259,19 @@ impl<D: RandomSource> Relay<D> {
     }
 
     pub(crate) fn claim_failed(&mut self, now: Monotonic, error: StoreError) {
-        self.claiming = false;
-        self.claim_limit.record_failure(now);
-        let waited = now.since(self.claim_limit.began);
-        self.claim_due = now.plus(self.claim_backoff.record_failure_after(waited, &error, &mut self.draw));
+        self.claimer.is_running = false;
+        self.claimer.limit.record_failure(now);
+        let waited = now.since(self.claimer.limit.began);
+        self.claimer.due =
+            now.plus(self.claimer.backoff.record_failure_after(waited, &error, &mut self.draw));
         self.report(Report::Store("claim", error));
     }
 
     /// Claims at once, unless the database is failing. A missed wake-up only adds latency.
     pub(crate) fn wake(&mut self, now: Monotonic) {
-        self.poll = self.settings.shortest_poll();
-        if !self.claim_backoff.is_failing() {
-            self.claim_due = now;
+        self.claimer.poll = self.settings.shortest_poll();
+        if !self.claimer.backoff.is_failing() {
+            self.claimer.due = now;
         }
     }
 }

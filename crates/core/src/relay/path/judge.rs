@@ -38,7 +38,7 @@ impl<D: RandomSource> Relay<D> {
             self.totals.late_outcomes += 1;
             return;
         };
-        self.alone_publish.take_if(|alone| *alone == id);
+        self.suspect.publish.take_if(|alone| *alone == id);
         self.judge(now, id, publish, outcome);
     }
 

@@ -13,6 +13,17 @@ use crate::relay::{Command, Relay, Report};
 use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
+/// The one suspected poison message that a relay holds: a row whose lease has expired twice.
+#[derive(Debug, Default)]
+pub(crate) struct Suspect {
+    /// A broker's row, which is published once no other row of a broker is held.
+    pub(crate) waiting: Option<(Claim, Route)>,
+    /// Its publish. Nothing is claimed while that is in flight.
+    pub(crate) publish: Option<PublishId>,
+    /// The number of settlements that includes the result of a suspect's HTTP call, until that result is written.
+    pub(crate) settled_with: Option<u64>,
+}
+
 impl<D: RandomSource> Relay<D> {
     pub(crate) fn start_publishes(&mut self, now: Monotonic) {
         let names: Vec<DestinationName> = self.destinations.keys().cloned().collect();
@@ -31,8 +42,8 @@ impl<D: RandomSource> Relay<D> {
         if self.held() != 1 + calls + self.chains.rows() {
             return;
         }
-        let Some((claim, route)) = self.alone.take() else { return };
-        self.alone_publish = self.publish_in_quarantine(now, claim, route);
+        let Some((claim, route)) = self.suspect.waiting.take() else { return };
+        self.suspect.publish = self.publish_in_quarantine(now, claim, route);
     }
 
     /// Starts one publish and returns its id. Returns `None` if the row is released, because its lease is too short.

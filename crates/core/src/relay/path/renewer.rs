@@ -37,7 +37,7 @@ impl<D: RandomSource> Relay<D> {
     fn renewable_leases(&mut self) -> impl Iterator<Item = (&EventId, &mut Lease)> {
         let http = self.destinations.values_mut().filter(|destination| !destination.policy.is_broker());
         let calls = http.flat_map(|destination| destination.in_flight.values_mut());
-        let claims = self.chains.followers_mut().chain(self.alone.as_mut().map(|(claim, _)| claim));
+        let claims = self.chains.followers_mut().chain(self.suspect.waiting.as_mut().map(|(claim, _)| claim));
         calls
             .map(|call| (&call.pending.event.id, &mut call.pending.lease))
             .chain(claims.map(|claim| (&claim.event.id, &mut claim.lease)))

@@ -52,8 +52,7 @@ impl Sizes {
     fn at(step: usize, settings: &RelaySettings) -> Self {
         let has_automatic_batches = settings.batch_rows == AUTOMATIC_BATCH_ROWS;
         // An ordered relay waits for a settle between two events of an aggregate, so it needs short writes.
-        // `Order::Competing` also covers exclusive mode.
-        let grows = has_automatic_batches && settings.order == Order::Competing;
+        let grows = has_automatic_batches && settings.order == Order::Pipelined;
         let automatic = STEPS[if grows { step } else { 0 }];
         let held_rows =
             if settings.held_rows == AUTOMATIC_HELD_ROWS { automatic.held_rows } else { settings.held_rows };

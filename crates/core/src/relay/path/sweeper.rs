@@ -3,17 +3,32 @@
 use std::time::Duration;
 
 use crate::ports::StoreError;
+use crate::relay::failures::backoff::Backoff;
 use crate::relay::{Command, Relay, RelayPhase, Report};
 use crate::safeguard::Safeguard;
 use crate::settle::{SweepRequest, Swept};
 use crate::time::{Monotonic, RandomSource};
 
+/// The running sweep, and the time of the next one.
+#[derive(Debug)]
+pub(crate) struct Sweeper {
+    pub(crate) is_running: bool,
+    pub(crate) due: Monotonic,
+    backoff: Backoff,
+}
+
+impl Sweeper {
+    pub(crate) fn new(now: Monotonic) -> Self {
+        Self { is_running: false, due: now, backoff: Backoff::default() }
+    }
+}
+
 impl<D: RandomSource> Relay<D> {
     pub(crate) fn sweep(&mut self, now: Monotonic) {
-        if self.phase != RelayPhase::Running || self.sweeping || now < self.sweep_due {
+        if self.phase != RelayPhase::Running || self.sweeper.is_running || now < self.sweeper.due {
             return;
         }
-        self.sweeping = true;
+        self.sweeper.is_running = true;
         // A sweep does not know each row's route, so it uses the most lenient of all retry policies.
         let (attempts_max, min_age_before_dead) = if Safeguard::SweepCap.is_disabled_by_test() {
             (1, Duration::ZERO)
@@ -29,12 +44,12 @@ impl<D: RandomSource> Relay<D> {
     }
 
     pub(crate) fn handle_swept(&mut self, now: Monotonic, swept: Swept) {
-        self.sweeping = false;
-        self.sweep_backoff.record_success();
+        self.sweeper.is_running = false;
+        self.sweeper.backoff.record_success();
         let rows = swept.returned + swept.dead;
         self.totals.swept += u64::from(rows);
         let full = rows >= self.settings.sweep_rows;
-        self.sweep_due = if full { now } else { now.plus(self.settings.sweep_every) };
+        self.sweeper.due = if full { now } else { now.plus(self.settings.sweep_every) };
         // These rows have already waited for a whole lease, and in ordered mode they block other rows.
         if swept.returned > 0 && self.settings.sweep_delay.is_zero() {
             self.wake(now);
@@ -42,9 +57,9 @@ impl<D: RandomSource> Relay<D> {
     }
 
     pub(crate) fn sweep_failed(&mut self, now: Monotonic, error: StoreError) {
-        self.sweeping = false;
-        let pause = self.sweep_backoff.record_failure(&error, &mut self.draw);
-        self.sweep_due = now.plus(pause.max(self.settings.sweep_every));
+        self.sweeper.is_running = false;
+        let pause = self.sweeper.backoff.record_failure(&error, &mut self.draw);
+        self.sweeper.due = now.plus(pause.max(self.settings.sweep_every));
         self.report(Report::Store("sweep", error));
     }
 }

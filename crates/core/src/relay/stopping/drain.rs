@@ -36,7 +36,7 @@ impl<D: RandomSource> Relay<D> {
         // Also the rows that wait for an earlier event, and a suspected poison message that waits to run
         // alone.
         released.extend(self.chains.release_followers());
-        released.extend(self.alone.take().map(|(claim, _)| claim.release(Duration::ZERO, "")));
+        released.extend(self.suspect.waiting.take().map(|(claim, _)| claim.release(Duration::ZERO, "")));
 
         for settlement in released {
             self.push_settlement(now, settlement);
@@ -50,7 +50,7 @@ impl<D: RandomSource> Relay<D> {
         }
         self.phase = RelayPhase::Abandoning;
         // Retry failed settles once more, without waiting for their backoff.
-        self.settle_due = self.settle_due.map(|_| now);
+        self.settler.due = self.settler.due.map(|_| now);
         let ids: Vec<PublishId> = self
             .destinations
             .values()

@@ -37,7 +37,7 @@ impl<D: RandomSource> Relay<D> {
         let claims_go_on = self.destinations.values().any(|destination| destination.paused.is_none());
         // Besides the queued rows, take a suspected poison message that waits to run alone, and the rows that
         // wait for a retry because their channel closed.
-        let alone = self.alone.take_if(|(_, route)| route.destination == *name);
+        let alone = self.suspect.waiting.take_if(|(_, route)| route.destination == *name);
         let destination = self.destination(name);
         let claims: Vec<_> = std::iter::from_fn(|| destination.dequeue()).chain(alone).collect();
         let suspects = std::mem::take(&mut destination.suspects);

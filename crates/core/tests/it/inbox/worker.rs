@@ -206,7 +206,7 @@ impl Consumer {
         units: Vec<Unit<AnyReceipt<Handle, Memory>, Award>>,
         overdue: bool,
     ) -> Report {
-        run(self.worker.process(Batch { lane: 0, units, invalid: None, look_first: false, overdue }))
+        run(self.worker.process(Batch { worker: 0, units, invalid: None, look_first: false, overdue }))
     }
 
     /// Fails the key `k`, applies another key so that `k` is a poison message, and fails `k` again in `message`.

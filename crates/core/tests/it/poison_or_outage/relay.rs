@@ -116,7 +116,7 @@ impl RelayProcess {
             traffic.messages[id].state = State::Claimed;
             let message = &traffic.messages[id];
             if self.rule == Rule::Unreadable && traffic.fails(id) {
-                claimed.malformed.push(request.malformed(EventId::stored(id.to_string()), "not JSON"));
+                claimed.to_settle.push(request.malformed(EventId::stored(id.to_string()), "not JSON"));
             } else {
                 let age = traffic.now.since(message.created);
                 claimed.claims.push(request.claim(event_of(traffic, id), message.attempts + 1, age));

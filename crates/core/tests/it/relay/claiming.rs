@@ -334,7 +334,7 @@ fn a_malformed_row_goes_dead_and_its_neighbours_flow() {
         request.malformed(consign_core::event::EventId::stored("broken"), "payload is not valid JSON");
     let claims = vec![row("fine", "a").claim(&request)];
 
-    harness.feed(Input::Claimed(Claimed { claims, malformed: vec![malformed], ..Claimed::default() }));
+    harness.feed(Input::Claimed(Claimed { claims, to_settle: vec![malformed], ..Claimed::default() }));
 
     assert_eq!(harness.in_flight_ids(), ["fine"]);
     let reason = "payload is not valid JSON".into();

@@ -71,7 +71,7 @@ fn an_event_that_cannot_go_dead_comes_again_a_minute_later_and_its_neighbours_ar
 fn a_row_that_was_never_published_and_cannot_go_dead_gets_its_attempt_back() {
     let mut harness = Harness::with_defaults();
     let malformed = harness.claim_request().malformed(EventId::stored("odd"), "headers: not an object");
-    harness.feed(Input::Claimed(Claimed { malformed: vec![malformed], ..Claimed::default() }));
+    harness.feed(Input::Claimed(Claimed { to_settle: vec![malformed], ..Claimed::default() }));
 
     let settled = settle_by(&mut harness, &["NEW"]);
 

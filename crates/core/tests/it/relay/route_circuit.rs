@@ -263,7 +263,7 @@ fn claim_undecodable(harness: &mut Harness, count: usize) {
     let request = harness.claim_request();
     let broken = |number| request.malformed(EventId::stored(format!("odd{number}")), "headers: not JSON");
     let malformed = (0..count).map(broken).collect();
-    harness.feed(Input::Claimed(Claimed { malformed, ..Claimed::default() }));
+    harness.feed(Input::Claimed(Claimed { to_settle: malformed, ..Claimed::default() }));
 }
 
 /// This happens when `headers` is mapped to a column of the wrong type.

@@ -261,7 +261,7 @@ fn a_lease_that_its_relay_outlives_does_not_count_as_a_crash() {
     let request = relay.claim_request();
     let table = Table { sequence: Sequence::Serial, ..Table::default() };
     for (processes, expected) in [(1, 2), (2, 2), (6, 6)] {
-        let mut leaders: Vec<_> = (0..processes).map(|_| SourceLeader::new(Order::Competing, 10)).collect();
+        let mut leaders: Vec<_> = (0..processes).map(|_| SourceLeader::new(Order::Pipelined, 10)).collect();
         let mut stored = StoredState::default();
 
         for (lease_token, process) in (0..6).zip((0..processes).cycle()) {

@@ -142,7 +142,7 @@ impl<'r> LaterEvents<'r> {
     /// the id of a later one.
     pub async fn finish(mut self) -> anyhow::Result<Vec<(usize, String)>> {
         // A source table has no index for this search.
-        if self.started.is_some() && self.from.outbox.append_only.is_none() {
+        if self.started.is_some() && self.from.outbox.source.is_none() {
             let outbox = self.from.store.clone()?;
             let now = outbox.moment(Duration::ZERO).await?;
             // In this order, an event cannot escape by moving to its next status.

@@ -103,7 +103,7 @@ impl Resender<'_> {
         }
         // In ordered mode, the relay keeps the order. Otherwise the repair must, unless the operator allows
         // reordering.
-        let must_keep_order = self.run.config.relay.settings.order == Order::Competing
+        let must_keep_order = self.run.config.relay.settings.order == Order::Pipelined
             && !plan.iter().any(|repair| repair.review.as_ref().is_some_and(|review| review.may_reorder));
         for group in groups {
             if let Err(error) =

@@ -73,5 +73,5 @@ async fn filter_lets_only_its_tags_through() {
 
     ids.sort();
     assert_eq!(ids, ["1", "3"]);
-    assert_eq!(consumer.lanes(soon()).await.unwrap(), 1);
+    assert_eq!(consumer.count_poll_targets(soon()).await.unwrap(), 1);
 }

@@ -67,7 +67,7 @@ impl<D: Backend> Outbox<D> {
     /// Returns whether the table has the columns by which [`Self::wake`] finds all rows that a pause postpones.
     pub async fn can_wake(&self, order: Order) -> Result<bool, StoreError> {
         let prepared = self.prepared().await?;
-        Ok(prepared.shape.has("last_error") && (order == Order::Competing || prepared.shape.saves_delays()))
+        Ok(prepared.shape.has("last_error") && (order == Order::Pipelined || prepared.shape.saves_delays()))
     }
 
     /// Makes up to 250,000 events due that were postponed by a pause of the `resumed` destinations. In ordered
@@ -90,7 +90,7 @@ impl<D: Backend> Outbox<D> {
 
     async fn wake_paused(&self, resumed: Resumed<'_>, order: Order) -> Result<Option<u64>, StoreError> {
         let prepared = self.prepared().await?;
-        let ordered = order != Order::Competing;
+        let ordered = order != Order::Pipelined;
         let (Resumed::Only(listed) | Resumed::Except(listed)) = resumed;
         let is_except = matches!(resumed, Resumed::Except(_));
 

@@ -181,7 +181,7 @@ pub(in crate::outbox) async fn into_claims(
         };
         match (StoredRow { suspect, repeated: row.repeated || repeats, ..row }).claim(request) {
             Ok(claim) => claimed.claims.push(history.add_to(claim, prepared)),
-            Err(settlement) => claimed.malformed.push(settlement),
+            Err(settlement) => claimed.to_settle.push(settlement),
         }
     }
 

@@ -106,7 +106,7 @@ impl Recaller {
     async fn wake_all(&self, waiting: WaitingFilter<'_>) -> Result<u64, StoreError> {
         // In ordered mode, the *followers*, which wait behind an earlier event of their aggregate, are woken too.
         // That is needed only if some event has waited for this destination.
-        let with_followers = self.order != Order::Competing;
+        let with_followers = self.order != Order::Pipelined;
         if with_followers && self.read_page(waiting, None, 1).await?.is_empty() {
             return Ok(0);
         }

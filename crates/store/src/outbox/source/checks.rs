@@ -58,25 +58,21 @@ enum CheckDepth {
     Recurring,
 }
 
-/// Like [`Outbox::append_only_findings`], at a cost that does not grow with the sent rows of an indexed table.
+/// Like [`Outbox::source_findings`], at a cost that does not grow with the sent rows of an indexed table.
 pub async fn recurring_source_findings(
     outbox: &Outbox,
     table: &SourceTable,
 ) -> Result<Vec<Finding>, StoreError> {
-    outbox.source_findings(table, CheckDepth::Recurring).await
+    outbox.check_source(table, CheckDepth::Recurring).await
 }
 
 impl<D: Backend> Outbox<D> {
     /// Checks the source `table`, and this outbox as its retry table.
-    pub async fn append_only_findings(&self, table: &SourceTable) -> Result<Vec<Finding>, StoreError> {
-        self.source_findings(table, CheckDepth::Thorough).await
+    pub async fn source_findings(&self, table: &SourceTable) -> Result<Vec<Finding>, StoreError> {
+        self.check_source(table, CheckDepth::Thorough).await
     }
 
-    async fn source_findings(
-        &self,
-        table: &SourceTable,
-        depth: CheckDepth,
-    ) -> Result<Vec<Finding>, StoreError> {
+    async fn check_source(&self, table: &SourceTable, depth: CheckDepth) -> Result<Vec<Finding>, StoreError> {
         let source = self.intake(table.clone());
         let name = table.table.as_str();
         let status = match source.status(1).await {

@@ -52,7 +52,7 @@ pub async fn source_statements<D: Backend>(
         return Ok(BTreeMap::new());
     }
 
-    let source = Intake { is_ordered: order != Order::Competing, ..outbox.intake(table.clone()) };
+    let source = Intake { is_ordered: order != Order::Pipelined, ..outbox.intake(table.clone()) };
     let layout = source.layout().await?;
     let statements = sql::ALL.iter().filter_map(|&file| Some((file.0, statement(&layout, file, options)?)));
     // Leave out the statements that need a table which this database does not have.

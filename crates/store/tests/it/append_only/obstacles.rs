@@ -25,7 +25,7 @@ async fn outbox_of_ordinary_role(site: &Site) -> Outbox {
 }
 
 async fn error(outbox: &Outbox, code: &str) -> Option<Finding> {
-    let findings = outbox.append_only_findings(&table("outboxevent")).await.unwrap();
+    let findings = outbox.source_findings(&table("outboxevent")).await.unwrap();
     findings.into_iter().find(|finding| finding.code == code && finding.severity == Severity::Error)
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::effect::SecondCopy::{Harmful, Harmless};
+use consign_core::effect::Duplicates::{Harmful, Harmless};
 use consign_core::effect::key_of;
 use consign_core::event::EventId;
 use consign_core::outcome::Outcome;
@@ -72,7 +72,7 @@ async fn a_reused_id_with_different_content_is_not_marked_sent_from_the_old_resp
     for (id, first) in [("confirmed", done("old")), ("in-doubt", NO_ANSWER)] {
         write(&site, &outbox, id, "1").await;
         call(&outbox, Harmful, first).await;
-        for (second_copy, change) in [
+        for (duplicates, change) in [
             (Harmful, "payload = '2'"),
             (RECOGNISED, "payload = '2'"),
             (Harmful, "event_type = 'Charge'"),
@@ -80,7 +80,7 @@ async fn a_reused_id_with_different_content_is_not_marked_sent_from_the_old_resp
         ] {
             write(&site, &outbox, id, "1").await;
             site.update(change).await;
-            let called = call(&outbox, second_copy, done("new")).await;
+            let called = call(&outbox, duplicates, done("new")).await;
             assert!(called.is_dead("with other content"), "{id}, {change}: {called:?}");
         }
         let event = outbox.trace(&EventId::stored(id)).await.unwrap().unwrap().event.unwrap();

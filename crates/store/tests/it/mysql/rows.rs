@@ -61,7 +61,7 @@ async fn empty_long_and_absent_event_types_are_distinguished_from_invalid_ones(s
     let mut types = claimed.claims.iter().map(|claim| claim.event().event_type.len()).collect::<Vec<_>>();
     types.sort_unstable();
     assert_eq!(types, [0, 0, 4, 255]);
-    assert_eq!(claimed.malformed.iter().map(|row| row.id().as_str()).collect::<Vec<_>>(), ["d"]);
+    assert_eq!(claimed.to_settle.iter().map(|row| row.id().as_str()).collect::<Vec<_>>(), ["d"]);
 }
 
 async fn rows_with_nulls_where_the_table_allows_them_are_claimed(server: Server) {
@@ -106,7 +106,7 @@ async fn unreadable_headers_dead_letter_only_their_own_row(server: Server) {
     let claimed = claim(&outbox, 10).await;
 
     assert_eq!(ids(&claimed), ["b", "d", "f", "g"]);
-    assert_eq!(settle(&outbox, claimed.malformed).await, [Settled::Applied; 3]);
+    assert_eq!(settle(&outbox, claimed.to_settle).await, [Settled::Applied; 3]);
     assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'").await, 3);
 }
 
@@ -121,7 +121,7 @@ async fn ids_too_long_for_a_broker_are_dead_lettered(server: Server) {
     let claimed = claim(&outbox, 10).await;
 
     assert!(claimed.claims.is_empty());
-    assert_eq!(settle(&outbox, claimed.malformed).await, [Settled::Applied; 2]);
+    assert_eq!(settle(&outbox, claimed.to_settle).await, [Settled::Applied; 2]);
     assert_eq!(bench.status_of(&id).await, "DEAD");
 }
 
@@ -134,7 +134,7 @@ async fn negative_and_exhausted_attempts_do_not_stop_a_claim(server: Server) {
 
     let claimed = claim(&outbox, 10).await;
 
-    assert_eq!(claimed.malformed.len(), 1);
+    assert_eq!(claimed.to_settle.len(), 1);
     assert_eq!(ids(&claimed), ["b"]);
     let attempts = "SELECT attempts FROM outbox_event WHERE event_id = 'b'";
     assert_eq!(bench.number(attempts).await, i64::from(i32::MAX));

@@ -48,7 +48,7 @@ async fn a_retry_publishes_the_corrected_row_and_never_the_stale_copy(place: Pla
     table.ids.prefix = Some("shop-".into());
     let mapping = OutboxMapping::default().with_ids(table.ids.clone());
     let outbox = Outbox::new(site.database().await, mapping, "relay-test");
-    let relay = outbox.source(table, Order::Competing, "ada".into(), HOUR, 2);
+    let relay = outbox.source(table, Order::Pipelined, "ada".into(), HOUR, 2);
     insert(&site, "a").await;
     postpone(&relay).await;
 
@@ -71,7 +71,7 @@ async fn a_corrected_row_keeps_its_place_in_ordered_mode(place: Place) {
 
 async fn a_second_correction_during_the_retry_is_published_too(place: Place) {
     let site = site(place).await;
-    let relay = relay_of(&site, table(), Order::Competing).await;
+    let relay = relay_of(&site, table(), Order::Pipelined).await;
     insert(&site, "a").await;
     postpone(&relay).await;
     site.run("UPDATE jobs SET payload = '[1]'; UPDATE outbox_event SET available_at = '2020-01-01'").await;

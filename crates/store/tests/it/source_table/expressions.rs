@@ -66,7 +66,7 @@ async fn every_part_can_be_computed_and_its_copy_is_the_same(place: Place) {
     for (header, sql) in [("absent", "NULL"), ("text", &format!("'{TEXT}'"))] {
         table.header_expressions.push((header.into(), SqlExpression::new(sql).unwrap()));
     }
-    let relay = relay_of(&site, table, Order::Competing).await;
+    let relay = relay_of(&site, table, Order::Pipelined).await;
     insert(&site, "a1").await;
 
     for is_copy in [false, true] {
@@ -85,7 +85,7 @@ async fn every_part_can_be_computed_and_its_copy_is_the_same(place: Place) {
 
 async fn a_row_on_which_an_expression_fails_is_reported_and_stops_no_other(place: Place) {
     let site = site(place).await;
-    let relay = relay_of(&site, computing(&[("payload", failing(place))]), Order::Competing).await;
+    let relay = relay_of(&site, computing(&[("payload", failing(place))]), Order::Pipelined).await;
     let outbox = relay.outbox();
     insert(&site, "a b c d e").await;
     site.run("UPDATE jobs SET payload = 'bad' WHERE id = 'b'; UPDATE jobs SET payload = NULL WHERE id = 'd'")
@@ -135,7 +135,7 @@ async fn a_changing_value_is_no_edit_but_a_changed_input_is(place: Place) {
     // The relay itself changes `tries` and `state`.
     let payload = format!("CONCAT(payload, {random}, COALESCE(tries, 0), state)");
     let relay =
-        relay_of(&site, computing(&[("payload", &payload), ("business_key", random)]), Order::Competing)
+        relay_of(&site, computing(&[("payload", &payload), ("business_key", random)]), Order::Pipelined)
             .await;
     insert(&site, "a b c").await;
     let [plain, failing, edited] = take(&relay, 9).await.try_into().unwrap();
@@ -165,7 +165,7 @@ async fn large_computed_payloads_stay_within_the_byte_limit_and_their_rows_can_b
     table.attempts = None;
     table.last_error = None;
     super::migrate(&site, &table).await;
-    let relay = relay_of(&site, table, Order::Competing).await;
+    let relay = relay_of(&site, table, Order::Pipelined).await;
     insert(&site, "a b c d").await;
     site.run("UPDATE jobs SET payload = 'bad' WHERE id = 'c'").await;
 
@@ -203,7 +203,7 @@ async fn a_trigger_on_the_relays_own_write_is_no_edit(place: Place) {
     })
     .await;
     let relay =
-        relay_of(&site, computing(&[("payload", "CONCAT(payload, locked_by)")]), Order::Competing).await;
+        relay_of(&site, computing(&[("payload", "CONCAT(payload, locked_by)")]), Order::Pipelined).await;
     insert(&site, "a").await;
     settle(&relay, take(&relay, 9).await.into_iter().map(|claim| retry(claim, HOUR))).await;
     assert_eq!(site.lines("SELECT locked_by FROM jobs").await, ["x"]);
@@ -216,13 +216,13 @@ async fn a_trigger_on_the_relays_own_write_is_no_edit(place: Place) {
 
 async fn a_copy_from_an_earlier_expression_is_reported_and_never_published(place: Place) {
     let site = site(place).await;
-    let old = relay_of(&site, computing(&[("payload", "LOWER(kind)")]), Order::Competing).await;
+    let old = relay_of(&site, computing(&[("payload", "LOWER(kind)")]), Order::Pipelined).await;
     insert(&site, "a b").await;
     settle(&old, take(&old, 9).await.into_iter().map(|claim| claim.release(HOUR, "later"))).await;
     assert!(finding(&old, "source-copy-outdated").await.is_none());
     old.release().await.unwrap();
 
-    let new = relay_of(&site, computing(&[("payload", "UPPER(kind)")]), Order::Competing).await;
+    let new = relay_of(&site, computing(&[("payload", "UPPER(kind)")]), Order::Pipelined).await;
 
     assert!(finding(&new, "source-copy-outdated").await.unwrap().text.starts_with("2 pending rows"));
     site.run("DELETE FROM outbox_event WHERE event_id = 'a'").await;

@@ -29,7 +29,7 @@ fn with_min_age(mut table: SourceTable) -> SourceTable {
 
 async fn a_row_waits_for_its_minimum_age_unless_its_age_is_unknown(place: Place) {
     let site = site(place).await;
-    let relay = relay_of(&site, with_min_age(table()), Order::Competing).await;
+    let relay = relay_of(&site, with_min_age(table()), Order::Pipelined).await;
     insert(&site, "a b c d e f").await;
     site.run(&format!(
         "UPDATE jobs SET made_at = {PAST} WHERE id IN ('b', 'e'); UPDATE jobs SET made_at = NULL WHERE id = 'c';
@@ -73,7 +73,7 @@ async fn foreign_marks_are_reported_until_the_table_has_a_minimum_age(place: Pla
     for (table, reported) in [(table(), "2 rows"), (cancellable, "1 row"), (deleting, "2 rows")] {
         let site = site(place).await;
         super::migrate(&site, &table).await;
-        let relay = relay_of(&site, table.clone(), Order::Competing).await;
+        let relay = relay_of(&site, table.clone(), Order::Pipelined).await;
         insert(&site, "a b c d").await;
         let claims = take(&relay, 9).await;
         site.run(
@@ -89,7 +89,7 @@ async fn foreign_marks_are_reported_until_the_table_has_a_minimum_age(place: Pla
         assert!(finding.text.contains(&format!("{reported} of jobs")), "{}", finding.text);
         relay.release().await.unwrap();
         // The relay now leaves the young row c to the other program.
-        assert_idle(&relay_of(&site, with_min_age(table), Order::Competing).await).await;
+        assert_idle(&relay_of(&site, with_min_age(table), Order::Pipelined).await).await;
     }
 }
 

@@ -103,7 +103,7 @@ async fn searches_use_the_index_although_the_table_was_analyzed_during_a_backlog
         ("source_scheduled", &["few"]),
         ("source_ids", &["other", "ranges"]),
     ] {
-        let statements = source_statements(&outbox, &table, Order::Competing, options).await.unwrap();
+        let statements = source_statements(&outbox, &table, Order::Pipelined, options).await.unwrap();
         let plan = plan(&site, &statements[statement].sql).await;
         assert!(searches.iter().any(|search| plan.contains(search)), "{statement}:\n{plan}");
     }
@@ -141,8 +141,7 @@ async fn an_index_finds_unknown_values_on_both_sides_of_each_kind_of_marker(plac
 async fn a_large_table_needs_an_index_in_the_order_of_publishing(place: Place) {
     let (site, table) = filled(place).await;
     let outbox = site.outbox().await;
-    let missing =
-        async || with_code(outbox.append_only_findings(&table).await.unwrap(), "source-index-missing");
+    let missing = async || with_code(outbox.source_findings(&table).await.unwrap(), "source-index-missing");
 
     site.run(&missing().await.expect("the index has another order").fix).await;
     assert_eq!(missing().await, None);
@@ -164,8 +163,7 @@ async fn beside_a_partial_index_old_unknown_rows_are_found_and_an_index_for_them
             .unwrap()
             .text
     };
-    let missing =
-        async || with_code(outbox.append_only_findings(&table).await.unwrap(), "source-index-missing");
+    let missing = async || with_code(outbox.source_findings(&table).await.unwrap(), "source-index-missing");
     assert!(unknown().await.contains("2 rows"));
 
     site.run(&missing().await.expect("the partial index lacks these rows").fix).await;
@@ -173,14 +171,14 @@ async fn beside_a_partial_index_old_unknown_rows_are_found_and_an_index_for_them
     assert_eq!(missing().await, None);
     assert!(unknown().await.contains("2 rows"));
     let statements =
-        source_statements(&outbox, &table, Order::Competing, &["other", "ranges"]).await.unwrap();
+        source_statements(&outbox, &table, Order::Pipelined, &["other", "ranges"]).await.unwrap();
     let plan = plan(&site, &statements["source_ids"].sql).await;
     assert!(plan.contains("marker_jobs"), "{plan}");
 }
 
 async fn the_verification_reads_by_id_in_a_table_without_statistics(place: Place) {
     let (site, table) = filled(place).await;
-    let statements = source_statements(&site.outbox().await, &table, Order::Competing, &[]).await.unwrap();
+    let statements = source_statements(&site.outbox().await, &table, Order::Pipelined, &[]).await.unwrap();
 
     for name in ["source_sent_newest", "source_sent_range", "source_sent_range_last", "source_highest_sent"] {
         let plan = plan(&site, &statements[name].sql).await;

@@ -46,7 +46,7 @@ async fn a_composite_key_and_a_payload_of_columns_survive_the_retry_table(place:
     table.more_id_columns = vec![name("version")];
     table.payload_columns = vec![name("stream"), name("total")];
     site.run("INSERT INTO jobs VALUES (FALSE, 'a:%', 1, 5), (FALSE, 'b', 1, NULL), (FALSE, 'b', 2, 7), (TRUE, 'a:%', 2, 0)").await;
-    let relay = relay_of(&site, table, Order::Competing).await;
+    let relay = relay_of(&site, table, Order::Pipelined).await;
 
     let [first] = take(&relay, 1).await.try_into().unwrap();
     assert_eq!(send(&relay, 1).await, "b:1");
@@ -75,7 +75,7 @@ async fn the_type_and_the_route_come_from_the_row(place: Place) {
            (FALSE, 3, '{large}', '')"#
     ))
     .await;
-    let relay = relay_of(&site, table, Order::Competing).await;
+    let relay = relay_of(&site, table, Order::Pipelined).await;
 
     let claims = take(&relay, 9).await;
     settle(&relay, claims.into_iter().map(|claim| claim.release(Duration::ZERO, "later"))).await;
@@ -100,7 +100,7 @@ async fn payloads_stay_whole_when_their_size_changes(place: Place) {
         for (id, payload) in payloads.iter().enumerate() {
             site.run(&format!("INSERT INTO jobs (id, payload) VALUES ('{id}', '{payload}')")).await;
         }
-        let relay = relay_of(&site, table, Order::Competing).await;
+        let relay = relay_of(&site, table, Order::Pipelined).await;
 
         let mut read = BTreeMap::new();
         while read.len() < payloads.len() {
@@ -132,7 +132,7 @@ async fn rows_that_share_an_id_are_both_published(place: Place) {
         let error = site.outbox().await.intake(table).status(1).await.unwrap_err();
         return assert!(error.to_string().contains("name all columns of its primary key"), "{error}");
     }
-    let relay = relay_of(&site, table, Order::Competing).await;
+    let relay = relay_of(&site, table, Order::Pipelined).await;
 
     assert_eq!((send(&relay, 9).await.as_str(), unsent(&site).await), ("ab", 1));
     assert_eq!((send(&relay, 9).await.as_str(), unsent(&site).await), ("a", 0));
@@ -143,7 +143,7 @@ async fn a_retry_follows_its_row_if_the_key_has_further_columns(place: Place) {
     let (site, table) = create(place, columns, "").await;
     site.run("INSERT INTO jobs VALUES (FALSE, 'a', 1, '1'), (FALSE, 'b', 1, '2'), (FALSE, 'c', 1, '3')")
         .await;
-    let relay = relay_of(&site, table, Order::Competing).await;
+    let relay = relay_of(&site, table, Order::Pipelined).await;
     settle(&relay, take(&relay, 9).await.into_iter().map(|claim| claim.release(HOUR, "later"))).await;
 
     site.run("UPDATE jobs SET payload = '9' WHERE id = 'a'; UPDATE jobs SET done = TRUE WHERE id = 'b'")
@@ -178,7 +178,7 @@ async fn binary_uuids_become_text_and_large_payloads_are_not_sorted(place: Place
         "INSERT INTO jobs (id, owner, payload) VALUES ({bytes}, {bytes}, JSON_ARRAY(REPEAT('x', 2000000)))"
     ))
     .await;
-    let relay = relay_of(&site, table, Order::Competing).await;
+    let relay = relay_of(&site, table, Order::Pipelined).await;
 
     let [claim] = take(&relay, 9).await.try_into().unwrap();
 

@@ -20,7 +20,7 @@ on_every_database!(
     a_discarded_copy_does_not_hide_a_new_row_with_its_id,
 );
 
-const ORDERS: [Order; 2] = [Order::Competing, Order::PerAggregate { dead: DeadHead::Block }];
+const ORDERS: [Order; 2] = [Order::Pipelined, Order::PerAggregate { dead: DeadHead::Block }];
 
 async fn make_copies_due(site: &Site) {
     site.run("UPDATE outbox_event SET available_at = '2020-01-01'").await;
@@ -40,7 +40,7 @@ async fn idle_until_one(site: &Site, relay: &SourceOutbox, count: &str) {
     let is_reached = async || {
         let claimed = relay.claim(request(9)).await.unwrap();
         assert_eq!(names(&claimed.claims), "");
-        settle(relay, claimed.malformed).await;
+        settle(relay, claimed.to_settle).await;
         (site.number(count).await == 1).then_some(())
     };
     poll(PATIENCE, Duration::from_millis(20), is_reached).await.expect(count);

@@ -36,8 +36,8 @@ fn text(statement: &Statement) -> String {
 async fn the_statements_on_a_table_with_a_marker_can_be_prepared(place: Place) {
     let site = site(place).await;
     for (order, options, assignment) in [
-        (Order::Competing, &[][..], r#"SET "state" = 'done'"#),
-        (Order::Competing, &["failed", "onward", "excluding", "skipping"], r#"SET "state" = 'failed'"#),
+        (Order::Pipelined, &[][..], r#"SET "state" = 'done'"#),
+        (Order::Pipelined, &["failed", "onward", "excluding", "skipping"], r#"SET "state" = 'failed'"#),
         (ORDERED, &["retrying", "excluding_aggregates", "unmeasured"], r#"SET "state" = 'open'"#),
     ] {
         let statements = listed(&site, &table(), order, options).await;
@@ -62,7 +62,7 @@ async fn the_statements_on_an_append_only_table_can_be_prepared(place: Place) {
     let table = SourceTable::new(name("events"));
     migrate(&site, &table).await;
 
-    let statements = listed(&site, &table, Order::Competing, &[]).await;
+    let statements = listed(&site, &table, Order::Pipelined, &[]).await;
 
     for name in ["source_read", "source_read_listed", "source_delete"] {
         assert!(text(&statements[name]).contains(r#""events""#), "{}", statements[name].sql);
@@ -79,9 +79,9 @@ async fn statements_on_missing_tables_are_left_out(place: Place) {
     let site = site(place).await;
 
     site.run("DROP TABLE consign_copy").await;
-    let statements = listed(&site, &table(), Order::Competing, &[]).await;
+    let statements = listed(&site, &table(), Order::Pipelined, &[]).await;
     assert!(statements.contains_key("source_mark") && !statements.contains_key("source_read"));
 
     site.run("DROP TABLE jobs").await;
-    assert!(listed(&site, &table(), Order::Competing, &[]).await.is_empty());
+    assert!(listed(&site, &table(), Order::Pipelined, &[]).await.is_empty());
 }

@@ -81,7 +81,7 @@ pub async fn plan_routes(
         .column(name)
         .ok_or_else(|| usage(format!("--exchange-column: {table} has no column {name:?}")))?
         .name;
-    let source = draft.config()?.outboxes.remove(0).append_only;
+    let source = draft.config()?.outboxes.remove(0).source;
     let source = source
         .ok_or_else(|| usage("--exchange-column applies only to a table that is published as it is"))?;
     ensure!(

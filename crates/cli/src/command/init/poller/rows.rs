@@ -4,8 +4,7 @@
 //! A *route key* is an event's topic, queue or routing key. If the table has a column for it, the *key column*, a
 //! row's value overrides the key of its route.
 //!
-//! The *draft* is the config that `init` is writing. Both `draft.survey` (the rows counted by state) and
-//! `outbox.append_only` are set for any source table, and not for a table with consign's own columns.
+//! The *draft* is the config that `init` is writing. Only a source table has `draft.survey`, the rows counted by state.
 
 use std::collections::BTreeSet;
 
@@ -45,7 +44,7 @@ impl<'a> PollerRows<'a> {
     pub async fn read(draft: &Draft, database: Option<&'a Database>) -> anyhow::Result<Self> {
         let config = draft.config()?;
         let outbox = &config.outboxes[0];
-        let source = outbox.append_only.as_ref();
+        let source = outbox.source.as_ref();
         let table = source.map_or_else(|| Identifier::table(&outbox.table), |it| Ok(it.table.clone()))?;
         let columns = match database {
             Some(database) => database.table_columns(table.clone()).await?,
@@ -142,7 +141,7 @@ impl<'a> PollerRows<'a> {
         draft: &Draft,
         routes: &[PollerRoute],
     ) -> anyhow::Result<()> {
-        let Some(source) = draft.config()?.outboxes.remove(0).append_only else { return Ok(()) };
+        let Some(source) = draft.config()?.outboxes.remove(0).source else { return Ok(()) };
         let used = SourceTable::COLUMNS.into_iter().filter_map(|standard| source.column(standard));
         let used = used.chain(&source.payload_columns).chain(&source.accepted);
         let used = used.chain(source.header_columns.iter().map(|(_, name)| name)).map(Identifier::as_str);

@@ -34,7 +34,7 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
          write them do not overlap."
     );
 
-    let is_ordered_mode = config.relay.settings.order != Order::Competing;
+    let is_ordered_mode = config.relay.settings.order != Order::Pipelined;
     let destinations_keep_order = !config.destinations.is_empty()
         && config.destinations.values().all(|destination| ORDER_KEEPING_TYPES.contains(&destination.kind()));
     // A RocketMQ topic that is not FIFO keeps the order only within each of its queues. So the relay must select

@@ -31,7 +31,7 @@ pub async fn confirm(
         accepted.push(table.column(name)?.name.clone());
     }
 
-    let mut source = draft.config()?.outboxes.remove(0).append_only.expect("the section was just written");
+    let mut source = draft.config()?.outboxes.remove(0).source.expect("the section was just written");
     source.accepted = accepted.iter().filter_map(|name| Identifier::column(name).ok()).collect();
     let searches_all_rows = true;
     let found = match find_contradictions(table.database, &source, searches_all_rows).await {

@@ -22,7 +22,7 @@ pub struct SourceSummary {
 
 impl SourceSummary {
     pub fn new(config: &Config, survey: &SourceSurvey) -> Self {
-        let table = config.outboxes[0].append_only.as_ref().expect("only a source table has a survey");
+        let table = config.outboxes[0].source.as_ref().expect("only a source table has a survey");
         let mut lines = describe_marker(table);
         lines.push(describe_counts(table, survey));
         let first = survey.first.as_ref().map(|first| match first {
