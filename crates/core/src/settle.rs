@@ -64,6 +64,8 @@ pub struct Settlement {
     /// again.
     pub(crate) is_returned: bool,
     pub(crate) cause: ReleaseCause,
+    /// Whether a broker has confirmed the event.
+    pub(crate) is_confirmed_message: bool,
     /// Whether the row becomes a dead letter that lets the later events of its aggregate pass.
     unblocks: bool,
 }
@@ -115,6 +117,7 @@ impl Settlement {
             released_event: None,
             is_returned: false,
             cause: ReleaseCause::Other,
+            is_confirmed_message: false,
             unblocks: false,
         }
     }

@@ -1,7 +1,7 @@
 //! The policy for an HTTP destination, which is a provider or the endpoint of pushes.
 //!
 //! A *slot* is one of the destination's concurrent calls. A *lane* has the first calls or the retries of one event type.
-//! Each type of pushes fails by itself, and all events of a provider fail together. `docs/behaviour/failures.md` has these
+//! Each type of pushes fails by itself, and all events of a provider fail together. `docs/reference/retries.md` has these
 //! rules for users, and `safeguard.rs` the switches with which the simulator shows why each is needed.
 //!
 //! | | Rule | In |

@@ -152,7 +152,7 @@ async fn a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_du
     let [a, b] = take(&paused, 2).await.try_into().unwrap();
     site.run("UPDATE consign_partition SET lease_until = CURRENT_TIMESTAMP(6)").await;
 
-    assert_eq!(names(&take_pages(&next, 4).await), "a*b*cd");
+    assert_eq!(names(&take_pages(&next, 4).await), "a*b*c*d*");
 
     for settlement in [sent(a), b.dead("late")] {
         let batch = SettleBatch { settlements: vec![settlement], repeat: false };
@@ -253,8 +253,8 @@ async fn a_leader_of_format_9_hands_over_whatever_its_second_lease_row_says(plac
 }
 
 /// Creates an outbox with the order index. One statement inserts an event for each letter of `ids`.
-async fn site_with_order(place: Place, ids: &str) -> Site {
-    let site = Site::empty(place).await;
+pub async fn site_with_order(place: Place, ids: &str) -> Site {
+    let site = Site::migrated(place).await;
     Schema::new(site.database().await)
         .with_outbox(OutboxMapping::default(), PayloadColumn::Json)
         .with_exclusive()

@@ -146,7 +146,9 @@ impl World {
             // already sent or skipped may be NEW again after a replay or requeue.
             let skipped = skips && row.kind == RowKind::Malformed;
             let again = row.was_sent || (skips && row.was_passed);
-            let has_arrived = row.copies > 0 && self.options.has_default_order();
+            // By default, an event without a route counts as one for another receiver.
+            let has_arrived =
+                (row.copies > 0 || row.kind == RowKind::NoRoute) && self.options.has_default_order();
             if !(skipped || self.store.passed(row) || again || has_arrived) {
                 overtaken = Some(row.number);
             }

@@ -160,7 +160,7 @@ impl Case {
             Self { kind, site, table, outbox_table, options, broker: Broker::new(), second_broker: None };
         let database = &case.site.database;
         // A table of another mode has no order index.
-        let lacks_index = kind == Kind { mode: Mode::Exclusive, sequence: None };
+        let lacks_index = kind.lacks_order_index();
         let creator = relay_options(
             if lacks_index { Kind { mode: Mode::Competing, ..kind } } else { kind },
             &case.table,

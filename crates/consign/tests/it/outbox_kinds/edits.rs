@@ -32,7 +32,8 @@ async fn an_edit_in_flight_loses_no_event(case: Case) {
     case.until_pending(&[]).await;
     relay.drain().await;
     // A claimed row is SENDING, which tells the application that its edit comes too late. A leader leaves no such trace.
-    let is_claimed = matches!(case.kind.mode, Mode::Competing | Mode::Ordered);
+    let is_claimed =
+        matches!(case.kind.mode, Mode::Competing | Mode::Ordered) || case.kind.lacks_order_index();
     let expected = if is_claimed { r#""original""# } else { r#""original" "edited""# };
     assert_eq!(payloads(&case, "a-1").join(" "), expected, "{}", case.table);
 }

@@ -32,6 +32,11 @@ pub struct Kind {
 }
 
 impl Kind {
+    /// Returns whether a leader claims the rows, as in a retry table.
+    pub fn lacks_order_index(self) -> bool {
+        self == Self { mode: Mode::Exclusive, sequence: None }
+    }
+
     /// Returns a name that is valid for a table.
     pub fn name(self) -> String {
         let sequence = self.sequence.map(|sequence| format!("_by_{sequence:?}")).unwrap_or_default();

@@ -98,10 +98,6 @@ impl Chains {
         matches!(self.order, Order::PerAggregate { .. }).then(|| std::mem::take(&mut self.finished))
     }
 
-    pub(crate) fn has_finished(&self) -> bool {
-        !self.finished.is_empty()
-    }
-
     /// Returns the value for [`ClaimRequest::confirmed_types`](crate::lease::ClaimRequest::confirmed_types).
     pub(crate) fn confirmed_types(&self) -> Option<Arc<BTreeSet<String>>> {
         (self.confirmed_types.len() < CONFIRMED_TYPES_MAX).then(|| Arc::clone(&self.confirmed_types))
@@ -280,7 +276,8 @@ impl Chains {
 impl<D: RandomSource> Relay<D> {
     /// Queues the result of a message that a broker has confirmed. Its follower waits for that write only with a stated mode,
     /// or for a source table.
-    pub(crate) fn push_confirmed_message(&mut self, now: Monotonic, sent: Settlement) {
+    pub(crate) fn push_confirmed_message(&mut self, now: Monotonic, mut sent: Settlement) {
+        sent.is_confirmed_message = true;
         let goes_on = self.routes.has_separate_orders() && self.chains.has_follower(&sent);
         let follower = if goes_on { self.chains.next(&sent) } else { None };
         self.push_settlement(now, sent);
@@ -300,9 +297,13 @@ impl<D: RandomSource> Relay<D> {
 
     /// Records that the relay has finished its rows of an aggregate, so that the next claim wakes a postponed follower.
     fn record_chain_end(&mut self, now: Monotonic, last: &Settlement) {
+        // The claims for HTTP destinations have their own pace.
+        let frees_backlog = last.is_confirmed_message && self.claimer.has_backlog;
+        self.claimer.is_outdated |= frees_backlog && self.claimer.is_running;
+
         let may_have_followers = !last.is_younger_than(WATCHED_AGE, now, self.settings.lease)
             || now < self.chains.reports_all_until
-            || self.claimer.has_backlog
+            || frees_backlog
             || self.routes.selects_types();
         if may_have_followers && !Safeguard::WakeFollowers.is_disabled_by_test() {
             self.chains.finished.push(last.id().clone());

@@ -35,6 +35,8 @@ const MUTANT_TOKEN: [u8; 16] = [7; 16];
 #[derive(Debug)]
 pub(crate) struct Claimer {
     pub(crate) is_running: bool,
+    /// Whether a chain has ended during the running claim, which may have found its aggregate blocked.
+    pub(crate) is_outdated: bool,
     /// Whether the last claim left due rows behind.
     pub(crate) has_backlog: bool,
     pub(crate) due: Monotonic,
@@ -49,6 +51,7 @@ impl Claimer {
     pub(crate) fn new(now: Monotonic, poll: Duration) -> Self {
         Self {
             is_running: false,
+            is_outdated: false,
             has_backlog: false,
             due: now,
             backoff: Backoff::default(),
@@ -167,8 +170,7 @@ impl<D: RandomSource> Relay<D> {
             self.settings.shortest_poll()
         };
         // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
-        // A chain that has ended during this claim may have blocked some of its rows.
-        let may_find_rows = claimed.more && progress > 0 || self.chains.has_finished();
+        let may_find_rows = std::mem::take(&mut self.claimer.is_outdated) || claimed.more && progress > 0;
         self.claimer.due = if may_find_rows { now } else { now.plus(self.claimer.poll) };
         self.record_lanes(now, &claimed);
         if claimed.deferred > 0 {

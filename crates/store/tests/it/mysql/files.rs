@@ -32,7 +32,7 @@ const INDEXED: [(&str, &str); 9] = [
          event_payload event_prefix event_replay event_skip \
          event_resolve event_retry event_revisit event_trace event_walk events_lock events_standing follower_wake \
          in_doubt_adopt in_doubt_among in_doubt_attempt_ended in_doubt_delete in_doubt_double in_doubt_late_response in_doubt_retry \
-         in_doubt_discarded in_doubt_requeued in_doubt_select task_delete task_select leader_delete leader_lock leader_sent marker_delete marker_find marker_latest marker_page \
+         in_doubt_discarded in_doubt_requeued in_doubt_select task_delete task_select marker_delete marker_find marker_latest marker_page \
          marker_purge marker_select ordered_defer ordered_defer_lock ordered_lock parked_fetch parked_give_back \
          parked_lease parked_lock postponed_find process_renew process_select progress_find progress_select reconcile_select \
          request_answer request_select result_adopt result_delete result_double \

@@ -124,7 +124,7 @@ async fn a_settle_that_loses_a_deadlock_changes_nothing_and_succeeds_later() {
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
 async fn a_backlog_after_stale_statistics_is_neither_sorted_nor_searched_by_status() {
-    let site = Site::migrated(Place::POSTGRES).await;
+    let site = crate::exclusive::site_with_order(Place::POSTGRES, "a").await;
     let fill = |status| {
         format!(
             "INSERT INTO outbox_event (event_id, event_type, status) SELECT gen_random_uuid(), 'T', '{status}' FROM generate_series(1, 2000)"
