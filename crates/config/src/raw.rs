@@ -153,7 +153,7 @@ sections! {
         /// such as PgBouncer without `max_prepared_statements`.
         pub pooled: bool,
         /// States that all producers write to one node of a Galera cluster, or to one TiDB server. On those engines, a relay
-        /// [needs it to keep an order](../behaviour/order.md#clusters).
+        /// [needs it to keep an order](modes.md#clusters).
         pub single_writer: bool,
         /// `"verified"` encrypts connections and verifies the server's certificate and name. `"off"` disables
         /// encryption on purpose. Default: as the URL says, or else
@@ -286,10 +286,10 @@ sections! {
     pub struct RawRelay {
         /// The relay's name in database records and logs.
         pub name: String = "relay".into(),
-        /// [`"exclusive"`](../guides/ordering.md#exclusive-mode): one leader publishes, in order unless an event fails.
-        /// [`"ordered"`](../guides/ordering.md#ordered-mode): each aggregate's events are published one at a time,
+        /// [`"exclusive"`](../behaviour/order.md#state-a-mode): one leader publishes, in order unless an event fails.
+        /// [`"ordered"`](../behaviour/order.md): each aggregate's events are published one at a time,
         /// across all destinations. `"competing"`: all relays publish, in no order. Default:
-        /// [the mode that keeps the order](../guides/ordering.md#the-default-mode).
+        /// [the mode that keeps the order](modes.md#the-default-mode).
         pub mode: Option<String>,
         /// Ordered mode: with `"block"`, a DEAD event blocks the later events of its aggregate until you
         /// requeue or discard it. `"skip"` publishes them. Without this key and `mode`, a dead HTTP call blocks nothing.

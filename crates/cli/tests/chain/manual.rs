@@ -202,7 +202,7 @@ fn the_readme_makes_the_promises_of_the_tested_table() {
 async fn doctor_has_no_warning_for_the_first_config_of_a_guide() {
     for (guide, page) in [
         ("rabbitmq", include_str!("../../../../docs/guides/rabbitmq.md")),
-        ("ordering", include_str!("../../../../docs/guides/ordering.md")),
+        ("ordering", include_str!("../../../../docs/behaviour/order.md")),
         ("postgres", include_str!("../../../../docs/guides/postgres.md")),
         ("sql-consumers", include_str!("../../../../docs/guides/sql-consumers.md")),
     ] {

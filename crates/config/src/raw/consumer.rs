@@ -117,11 +117,11 @@ sections! {
         pub guard: Option<RawGuard>,
         /// After this many failures a message becomes a dead letter, but only if other messages succeed.
         /// Failures caused by locks, outages, restarts or missing columns do not count. Pushes have
-        /// [their own rules](../behaviour/failures.md#pushes): if you set this key, it limits all attempts, even in an outage.
+        /// [their own rules](retries.md#pushes): if you set this key, it limits all attempts, even in an outage.
         pub attempts_max: u64 = ConsumerSettings::default().attempts_max.into(),
         /// The delay before the first retry. It doubles up to one minute, and for pushes up to 15 minutes.
         pub retry_delay_seconds: u64 = ConsumerSettings::default().retry_delay.as_secs(),
-        /// While every message fails with a [data error](../behaviour/failures.md#consumers), the consumer
+        /// While every message fails with a [data error](retries.md#consumers), the consumer
         /// reads at full speed until this many are parked, not counting those that wait behind another. 1 to 1000000.
         pub parked_max: u64 = consign_core::consumer::pacing::PARKED_MAX.into(),
         /// What to do after recording a conflict in `consign_conflict`: `"record_and_ack"`, `"dead_letter"`,

@@ -15,7 +15,7 @@ use super::draft::{Draft, Usage};
 const ORDERED_SECTION: &str = "\n# Publishes the events of each aggregate_id one at a time. A failed event holds back the later ones.\n\
      [relay]\nmode = \"ordered\"";
 const COMPETING_SECTION: &str =
-    "\n# Gives up the order of events (docs/guides/ordering.md).\n[relay]\nmode = \"competing\"";
+    "\n# Gives up the order of events (docs/behaviour/order.md).\n[relay]\nmode = \"competing\"";
 
 /// Returns the cost of ordered mode, or its exception for calls to a third party.
 pub fn hold_back_note(config: &Config) -> &'static str {
@@ -73,7 +73,7 @@ pub fn order_notes(draft: &Draft, config: &Config, destination: ChosenDestinatio
         hold_back_note(config)
     } else if draft.keeps_order {
         return vec![
-            "this destination gets events in no order. docs/guides/ordering.md shows how to keep one.".into(),
+            "this destination gets events in no order. docs/behaviour/order.md shows how to keep one.".into(),
         ];
     } else {
         return Vec::new();

@@ -19,7 +19,7 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
     let Some(sequence) = &table.sequence else {
         return vec![
             "events are published in no order, because the config has no columns.sequence. If consumers need an \
-             order, read docs/guides/ordering.md."
+             order, read docs/behaviour/order.md."
                 .into(),
         ];
     };
