@@ -105,7 +105,8 @@ impl Leader {
         self.held.retain(|_, row| row.is_claimed());
         self.reading = None;
         self.tenure = Some((token, until));
-        self.inherited = if expired { self.held_max } else { 0 };
+        let inherits = expired && !Safeguard::FirstClaims.is_disabled_by_test();
+        self.inherited = if inherits { self.held_max } else { 0 };
     }
 
     /// Extends the leader lease, if `token` is current.
@@ -137,7 +138,7 @@ impl Leader {
     /// Returns how to fetch the next rows.
     pub fn fetch_mode(&self, now: Monotonic) -> FetchMode {
         match (self.inherited, now < self.fallback_until) {
-            (1.., _) if !Safeguard::FirstClaims.is_disabled_by_test() => FetchMode::Inherit,
+            (1.., _) => FetchMode::Inherit,
             (_, true) => FetchMode::Claim,
             (_, false) => FetchMode::Read,
         }
@@ -145,7 +146,7 @@ impl Leader {
 
     /// Returns true if a due row may be fetched. Check before reading: its settle may commit at any time.
     pub fn is_free(&self, id: &str) -> bool {
-        !self.held.contains_key(id) || Safeguard::HeldIsNotRead.is_disabled_by_test()
+        !self.held.contains_key(id)
     }
 
     /// Returns the ids of the held rows that are still NEW in the table.

@@ -253,7 +253,9 @@ impl World {
         let mut row = Row::new(number, kind, destination, padding);
         let aggregate = self.draw.index(self.options.aggregates);
         let none = self.draw.chance(10);
-        if (self.options.settings.order != Order::Pipelined || self.order.is_some()) && !none {
+        // Consumers would expect the strict order of ordered mode.
+        let has_leaders_order = self.order.is_some() && self.options.consumers.is_none();
+        if (self.options.settings.order != Order::Pipelined || has_leaders_order) && !none {
             row.aggregate = Some(if hot && self.draw.chance(80) { 0 } else { aggregate });
         }
         row

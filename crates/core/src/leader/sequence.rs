@@ -28,6 +28,7 @@ use super::obstacles::{Locks, StrayClaims};
 use super::{FetchMode, Leader, Taken, Tracked};
 use crate::lease::{Claim, ClaimRequest};
 use crate::ports::Claimed;
+use crate::safeguard::Safeguard;
 use crate::settle::{Settlement, Transition, Trial};
 use crate::source::LISTED_MAX;
 use crate::source::pacing::Pacing;
@@ -205,7 +206,9 @@ impl Leader {
         let may_repeat = reading.may_repeat;
         let mut excluded: Vec<i64> = reading.returned.iter().copied().collect();
         let in_flight = self.held.values().filter_map(|row| row.sequence);
-        excluded.extend(in_flight.filter(|&sequence| after.is_none_or(|cursor| sequence > cursor)));
+        if !Safeguard::HeldIsNotRead.is_disabled_by_test() {
+            excluded.extend(in_flight.filter(|&sequence| after.is_none_or(|cursor| sequence > cursor)));
+        }
         if excluded.len() > LISTED_MAX {
             // The list is too long for one query. Settles and the next rewind shorten it.
             return Plan::Wait(Claimed { more: true, ..Claimed::default() });

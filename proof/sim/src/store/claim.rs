@@ -47,7 +47,7 @@ impl SimStore {
             return Claimed::default();
         }
         let plan = match self.order {
-            Order::Pipelined => self.plan_freely(log, now, request, |_| true),
+            Order::Pipelined => self.plan_freely(log, now, request),
             Order::PerAggregate { dead } => self.plan_in_order(log, now, request, dead),
         };
         for &number in &plan.rows {
@@ -126,14 +126,8 @@ impl SimStore {
     }
 
     /// Selects the rows that have been due the longest, ignoring aggregates.
-    pub(super) fn plan_freely(
-        &self,
-        log: &mut RunLog,
-        now: Monotonic,
-        request: &ClaimRequest,
-        is_free: impl Fn(&Row) -> bool,
-    ) -> Plan {
-        let due = self.rows.iter().filter(|row| self.is_due(row, now) && is_free(row));
+    pub(super) fn plan_freely(&self, log: &mut RunLog, now: Monotonic, request: &ClaimRequest) -> Plan {
+        let due = self.rows.iter().filter(|row| self.is_due(row, now));
         let free = due.filter(|row| {
             log.met.meet_if(row.locked, Met::LockedRowSkipped);
             !row.locked

@@ -73,7 +73,7 @@ impl SimStore {
     ) -> Option<Taken> {
         let now = self.clock(log.now);
         owner.sweep(log.now);
-        let plan = self.plan_freely(log, now, request, |_| true);
+        let plan = self.plan_freely(log, now, request);
         let taking = owner.fetch_mode(log.now);
         let held = self.hold(log, request, &plan.rows, FetchMode::Claim, leader_token)?;
         Some((self.build_claims(log, request, plan, taking == FetchMode::Inherit), held))
@@ -140,7 +140,8 @@ impl SimStore {
 
     /// Edits a row that a leader has read. Messages published earlier no longer match the event.
     pub fn edit(&mut self, log: &mut RunLog) {
-        if let Some(row) = self.rows.iter_mut().find(|row| row.read.is_some()) {
+        let read = self.rows.iter_mut().filter(|row| row.read.is_some());
+        if let Some(row) = read.max_by_key(|row| row.copies_since_reset) {
             log.note(Actor::Producer, "edits", Some(row.number), 0);
             row.available_at = row.available_at.plus(Duration::from_millis(500));
             row.copies_since_reset = 0;

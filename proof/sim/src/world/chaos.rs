@@ -30,7 +30,7 @@ impl World {
             7 if self.inject(Fault::ClockJumps, 100) => self.jump(),
             8 if self.inject(Fault::LockedRows, 100) => self.lock_rows(),
             9 if self.inject(Fault::Reconfigurations, 100) => self.reconfigure(relay),
-            10..=12 if self.options.owners.is_some() && self.inject(Fault::Operators, 30) => {
+            10..=12 if self.options.owners.is_some() && self.inject(Fault::Operators, 70) => {
                 self.store.edit(&mut self.log);
             }
             10 if self.inject(Fault::Operators, 100) => self.operate(),

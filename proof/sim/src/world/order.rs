@@ -29,11 +29,10 @@ pub(super) struct OrderFacts {
 }
 
 impl OrderFacts {
-    /// Returns `None` unless the run's table has the order index. Consumers would expect the strict order of ordered mode.
+    /// Returns `None` unless the run's table has the order index. The others stand for retry tables.
     pub fn of(options: &Options) -> Option<Self> {
         const OF_INDEXES: u64 = 0x69_6e64_6578;
-        let is_possible = options.owners.is_some() && options.consumers.is_none();
-        (is_possible && Seeded::new(options.seed ^ OF_INDEXES).chance(60)).then(Self::default)
+        (options.owners.is_some() && Seeded::new(options.seed ^ OF_INDEXES).chance(85)).then(Self::default)
     }
 }
 
