@@ -92,7 +92,7 @@ impl Written {
         let pushes = raw.consumer.iter().any(|consumer| consumer.push_to.is_some() && !is_direct(consumer));
         let in_home = raw.outbox.iter().find(|outbox| outbox.url.is_none()).map(|outbox| outbox.name.clone());
         let push_outbox = raw.inbox.push_outbox.clone().or(in_home).filter(|_| pushes);
-        let has_source_table = raw.outbox.iter().any(|it| it.source.is_some() || it.source.is_some());
+        let has_source_table = raw.outbox.iter().any(|it| it.source.is_some() || it.append_only.is_some());
         let brokers = raw.destination.values().filter_map(|destination| destination.broker.as_ref());
         let signing_files = raw.consumer.iter().flat_map(|consumer| consumer.signing_files.clone());
         Self {

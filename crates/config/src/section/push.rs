@@ -33,7 +33,8 @@ pub fn select_order(checker: &mut Checker<'_>, raw: &mut Raw) {
             checker.reject(&key, "consign does not read the queue of an external consumer: remove this key");
         } else if consumer.push_to.is_none() || consumer.ordered == Some(false) {
             // The relay's mode does not follow from this.
-        } else if !direct::is_direct(consumer) && raw.outbox.iter().any(|outbox| outbox.source.is_some()) {
+        } else if !direct::is_direct(consumer) && raw.outbox.iter().any(|outbox| outbox.append_only.is_some())
+        {
             checker.reject(&key, "an append-only table keeps no order: remove this key, or move the consumer to its own config");
         } else if raw.relay.mode.as_ref().is_some_and(|mode| mode != "ordered") {
             checker

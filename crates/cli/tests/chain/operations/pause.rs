@@ -74,9 +74,9 @@ async fn pauses_hold_in_two_processes_and_after_a_restart(deployment: Deployment
     let waiting = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0";
     let marked = format!("{waiting} AND last_error IS NOT NULL");
     if postpones {
-        deployment.until(WAIT_LIMIT, &marked, 3).await;
+        // In ordered mode, a claim postpones the followers of the first event without marking them.
+        deployment.until(WAIT_LIMIT, &marked, if mode == "ordered" { 1 } else { 3 }).await;
     }
-    // In ordered mode, a claim postpones this event without marking it.
     deployment.insert_payment("e-6", 6, 7, 1).await;
     if postpones {
         deployment.until(WAIT_LIMIT, &format!("{waiting} AND available_at > {}", deployment.now()), 4).await;
