@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use consign_conformance::store::request::sweeping;
 use consign_conformance::store::settlement::sent;
+use consign_conformance::waiting::eventually;
 use consign_core::ports::OutboxStore;
 use consign_core::relay::{DeadHead, Order};
 use consign_store::SourceOutbox;
@@ -142,16 +143,12 @@ async fn rows_that_are_reset_behind_a_dead_letter_follow_their_sequence(place: P
     site.run("UPDATE jobs SET state = 'open', done_at = NULL").await;
 
     // A running pass may still copy the last rows, which then wait behind the dead letter until a sweep wakes them.
-    let sweeps = async {
-        loop {
-            relay.ordered().unwrap().sweep(sweeping(9, Duration::ZERO)).await.unwrap();
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
-    };
-    tokio::select! {
-        published = send_all(&relay, 5) => assert_eq!(published, "a1 a2 a3 a4 a5"),
-        () = sweeps => {}
-    }
+    let sweeps = eventually(HOUR / 60, || async {
+        relay.ordered().unwrap().sweep(sweeping(9, Duration::ZERO)).await.unwrap();
+        site.number("SELECT COUNT(*) FROM jobs WHERE state = 'open'").await == 0
+    });
+    let (published, ()) = tokio::join!(send_all(&relay, 5), sweeps);
+    assert_eq!(published, "a1 a2 a3 a4 a5");
 }
 
 async fn a_failed_row_that_changes_its_aggregate_is_not_overtaken_there(place: Place) {
