@@ -1,4 +1,4 @@
-//! Runs the code blocks of the README and the tutorial as a reader would, and checks the output that they show.
+//! Runs the code blocks of the tutorial and the guides as a reader would, and checks the output that they show.
 //!
 //! A `toml` block is saved as `consign.toml`, or appended to it if it starts with a consumer. `sh` and `sql` blocks run
 //! once, and a block that ends in `consign run` first stops the previous process. In a `console` block, each command
@@ -21,6 +21,7 @@ use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 const README: &str = include_str!("../../../../README.md");
 const CHINESE_README: &str = include_str!("../../../../README.zh-CN.md");
 pub const POLLER_GUIDE: &str = include_str!("../../../../docs/guides/replace-your-poller.md");
+const RABBITMQ_GUIDE: &str = include_str!("../../../../docs/guides/rabbitmq.md");
 const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
 
 /// The language and the content of each fenced code block.
@@ -142,19 +143,20 @@ async fn the_guide_on_replacing_a_poller_prints_what_it_shows() {
     assert!(excerpt.lines().all(|line| config.contains(line)), "{config}");
 }
 
-/// Follows the README in an empty database. `schema` is the SQL expression for the connection's schema.
-async fn follow_readme(database: Database, schema: &str) {
+/// Follows the guide in an empty database. `schema` is the SQL expression for the connection's schema.
+async fn follow_rabbitmq_guide(database: Database, schema: &str) {
     let deployment = Deployment::new(database, Broker::RabbitMq).await;
     // Tests share the broker, so the exchange and the queue need names of their own.
-    let page = README
+    let page = RABBITMQ_GUIDE
         .replace("shop-events", &deployment.name)
-        .replace("shop-billing", &format!("{}-points", deployment.name));
+        .replace("billing-dead", &deployment.queue_name("dead"))
+        .replace("billing", &deployment.queue_name("points"));
     let database = deployment.store_url();
     let broker = Broker::RabbitMq.url();
 
     let checked = follow(&page, &deployment, &[("DATABASE_URL", &database), ("AMQP_URL", &broker)]).await;
 
-    assert_eq!(checked, README.matches("\n$ ").count());
+    assert_eq!(checked, RABBITMQ_GUIDE.matches("\n$ ").count());
     assert_eq!(deployment.count_status("SENT").await, 1);
     assert_eq!(deployment.lines("SELECT CONCAT(order_id, '') FROM invoices").await, ["42"]);
 
@@ -162,7 +164,8 @@ async fn follow_readme(database: Database, schema: &str) {
         format!("SELECT CONCAT(table_name, '') FROM information_schema.tables WHERE table_schema = {schema}");
     let tables = deployment.lines(&tables).await;
     let created: BTreeSet<_> = tables.iter().map(String::as_str).filter(|name| *name != "invoices").collect();
-    let (_, named) = blocks(README).into_iter().find(|(language, _)| *language == "text").unwrap();
+    let reference = include_str!("../../../../docs/reference/tables.md");
+    let (_, named) = blocks(reference).into_iter().find(|(language, _)| *language == "text").unwrap();
     assert_eq!(created, named.split_whitespace().collect::<BTreeSet<_>>());
     assert!(README.contains(&format!("**{} tables**", created.len())));
     assert!(CHINESE_README.contains(&format!("**{} 张表**", created.len())));
@@ -170,14 +173,14 @@ async fn follow_readme(database: Database, schema: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
-async fn the_readme_runs_as_written_on_mysql() {
-    follow_readme(Database::MySql, "DATABASE()").await;
+async fn the_rabbitmq_guide_runs_as_written_on_mysql() {
+    follow_rabbitmq_guide(Database::MySql, "DATABASE()").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL and RabbitMQ (--full)"]
-async fn the_readme_runs_as_written_on_postgres() {
-    follow_readme(Database::Postgres, "current_schema()").await;
+async fn the_rabbitmq_guide_runs_as_written_on_postgres() {
+    follow_rabbitmq_guide(Database::Postgres, "current_schema()").await;
 }
 
 /// Returns the bold start of each list item below a heading.
@@ -187,21 +190,34 @@ fn bold_items<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
     items.map(|(bold, _)| bold.trim_end_matches('.')).collect()
 }
 
-#[test]
-fn the_readme_makes_the_promises_of_the_tested_table() {
-    let guarantees = include_str!("../../../../docs/internals/guarantees.md");
-    let (_, table) = guarantees.split_once("| Promise | Check |\n|---|---|\n").unwrap();
-    let tested: Vec<_> = table.lines().map_while(|row| row.split('|').nth(1)).map(str::trim).collect();
+/// Returns the first cell of each row of the table whose header begins with "Promise".
+fn promises(page: &str) -> Vec<&str> {
+    let rows = page.lines().skip_while(|line| !line.starts_with("| Promise |")).skip(2);
+    rows.map_while(|row| row.split('|').nth(1)).map(str::trim).collect()
+}
 
-    assert_eq!(bold_items(README, "Promises"), tested);
-    assert_eq!(bold_items(CHINESE_README, "承诺").len(), tested.len());
+#[test]
+fn the_manual_makes_the_promises_of_the_tested_table() {
+    let tested = promises(include_str!("../../../../docs/internals/guarantees.md"));
+    let main_promises = &tested[..3];
+
+    assert_eq!(promises(include_str!("../../../../docs/limits.md")), tested);
+    assert_eq!(bold_items(README, "Promises"), main_promises);
+    assert_eq!(bold_items(CHINESE_README, "承诺").len(), main_promises.len());
+}
+
+#[test]
+fn the_readme_quotes_the_tested_quick_start() {
+    let (_, code) = blocks(README).into_iter().find(|(language, _)| *language == "python").unwrap();
+
+    assert!(include_str!("../../../../examples/python/quickstart/sales.py").contains(code), "{code}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL and RabbitMQ (--full)"]
 async fn doctor_has_no_warning_for_the_first_config_of_a_guide() {
     for (guide, page) in [
-        ("rabbitmq", include_str!("../../../../docs/guides/rabbitmq.md")),
+        ("rabbitmq", RABBITMQ_GUIDE),
         ("ordering", include_str!("../../../../docs/behaviour/order.md")),
         ("postgres", include_str!("../../../../docs/guides/postgres.md")),
         ("sql-consumers", include_str!("../../../../docs/guides/sql-consumers.md")),

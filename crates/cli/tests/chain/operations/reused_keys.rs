@@ -45,8 +45,8 @@ async fn reprocess(deployment: &Deployment) {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_consumers_of_the_manual_record_a_reused_order_id_as_a_conflict() {
     let consumers = [
-        include_str!("../../../../../README.md"),
-        include_str!("../../../../../README.zh-CN.md"),
+        include_str!("../../../../../docs/guides/rabbitmq.md"),
+        include_str!("../../../../../docs/guides/rabbitmq.zh-CN.md"),
         include_str!("../../../../../docs/tutorial.md"),
         include_str!("../../../../../docs/guides/kafka.md"),
         SQL_GUIDE,
