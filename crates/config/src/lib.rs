@@ -193,7 +193,7 @@ impl Config {
     /// Returns the names under which the consumers and their handlers store markers. The `push_to` handler behind a
     /// queue uses `NAME:pushed`, because consign's own marker for the message has `NAME`.
     pub fn marker_names(&self) -> BTreeSet<String> {
-        let of_queues = self.consumers.iter().map(|consumer| consumer.consumer.name());
+        let of_queues = self.consumers.iter().map(ConsumerConfig::marker_name);
         let names = of_queues.chain(self.direct_consumers().map(|(name, _)| name));
         let names = names.chain(self.inbox.other_names.iter().map(String::as_str));
         names.flat_map(|name| [name.to_owned(), format!("{name}:pushed")]).collect()

@@ -344,6 +344,7 @@ impl<I> Receiver<I> {
             ..Message::default()
         };
         let operation = self.consumer.interpreter().operation(&message).map(|(mut operation, _)| {
+            self.consumer.marker_name().clone_into(&mut operation.consumer);
             if operation.comparison.is_content() && self.reads_foreign_format() {
                 // The real message may have another fingerprint, so compare nothing rather than report a conflict.
                 operation.comparison = Comparison::Columns(Vec::new());
@@ -371,12 +372,12 @@ impl<I> Receiver<I> {
 impl Receiver {
     /// Looks up a message in the consumer's tables.
     pub async fn delivery(&self, message: &Message, operation: Option<&Operation>) -> Answer<TracedDelivery> {
-        query(self.inbox.clone()?.trace(self.consumer.consumer.name(), message, operation)).await
+        query(self.inbox.clone()?.trace(self.consumer.marker_name(), message, operation)).await
     }
 
     /// Looks up a business key in the consumer's tables.
     pub async fn key(&self, key: &str) -> Answer<KeyRecords> {
-        query(read_key(&self.inbox.clone()?, self.consumer.consumer.name(), key)).await
+        query(read_key(&self.inbox.clone()?, self.consumer.marker_name(), key)).await
     }
 
     /// Looks up whether the consumer's group has passed a record.

@@ -5,15 +5,17 @@
 
 use std::time::Duration;
 
-use crate::Config;
 use crate::checker::{Checker, Named};
 use crate::raw::{RawApplied, RawConsumer};
+use crate::{Config, ConsumerConfig};
 
 /// What the config says about the records of a consumer's service.
 #[derive(Clone, Debug)]
 pub struct ConsumerRecords {
     are_kept: bool,
     applied: Option<Applied>,
+    /// `applied.inbox`.
+    inbox: Option<String>,
     processing_time: Duration,
 }
 
@@ -36,7 +38,31 @@ pub struct AppliedTable {
     pub condition: Option<String>,
 }
 
+impl ConsumerConfig {
+    /// Returns the `consumer_name` of the consumer's markers.
+    pub fn marker_name(&self) -> &str {
+        self.records.inbox.as_deref().unwrap_or_else(|| self.consumer.name())
+    }
+
+    /// Returns whether the consumer is external, and keeps no records in this service's database.
+    pub fn is_other_service(&self) -> bool {
+        let ConsumerRecords { are_kept, applied, .. } = &self.records;
+        self.is_external() && (!are_kept || applied.as_ref().is_some_and(|it| it.database.is_some()))
+    }
+}
+
 impl Config {
+    /// Returns the consumer's `applied.inbox`.
+    pub fn applied_inbox(&self, consumer: &str) -> Option<&str> {
+        self.records_of(consumer)?.inbox.as_deref()
+    }
+
+    /// Returns whether the markers under this consumer's name may come from another queue.
+    pub fn shares_markers(&self, consumer: &ConsumerConfig) -> bool {
+        let mut others = self.consumers.iter().filter(|it| it.consumer.name() != consumer.consumer.name());
+        consumer.records.inbox.is_some() || others.any(|it| it.marker_name() == consumer.marker_name())
+    }
+
     /// Returns where the service behind a consumer records its messages, if the config says so.
     pub fn applied(&self, consumer: &str) -> Option<&Applied> {
         self.records_of(consumer)?.applied.as_ref()
@@ -82,14 +108,22 @@ pub fn read_records(
     if raw.applied.is_some() && !raw.keeps_records {
         checker.reject(&section, "names records, but keeps_records is false: remove one of the two keys");
     }
+    let inbox = raw.applied.as_ref().and_then(|applied| applied.inbox.clone());
+    let has_table = raw.applied.as_ref().is_some_and(|applied| applied.table.is_some());
+    if inbox.is_some() && (!raw.external || has_table) {
+        let text = "applies only to the markers of a consumer with external = true: remove it";
+        checker.reject(&format!("{section}.inbox"), text);
+    }
+
     let applied = raw.applied.as_ref().map(|raw| read_applied(checker, &section, raw, databases));
-    ConsumerRecords { are_kept: raw.keeps_records, applied, processing_time }
+    let applied = applied.filter(|it| it.database.is_some() || it.table.is_some());
+    ConsumerRecords { are_kept: raw.keeps_records, applied, inbox, processing_time }
 }
 
 fn read_applied(checker: &mut Checker<'_>, section: &str, raw: &RawApplied, databases: &[&str]) -> Applied {
     if let Some(name) = &raw.database {
         checker.known(&format!("{section}.database"), name, databases, &format!("add [database.{name}]"));
-    } else if raw.table.is_none() {
+    } else if raw.table.is_none() && raw.inbox.is_none() {
         checker.reject(section, "names no records: set database, table or both");
     }
     Applied { database: raw.database.clone(), table: read_table(checker, section, raw) }

@@ -34,6 +34,11 @@ impl Override {
         overrides.collect()
     }
 
+    /// Returns an override that replaces `store.url`.
+    pub fn store(url: String) -> Self {
+        Self { name: format!("{PREFIX}STORE__URL"), text: url }
+    }
+
     /// Returns an override that sets `store.url` only if nothing else does.
     pub fn default_store(url: String) -> Self {
         Self { name: DATABASE_URL.into(), text: url }

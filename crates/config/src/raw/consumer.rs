@@ -144,6 +144,9 @@ sections! {
     pub struct RawApplied {
         /// The name of a `[database.NAME]`. Default: this service's database.
         pub database: Option<String>,
+        /// With `external`, instead of `table`: the name of your service's inbox, which its markers have. Several consumers can
+        /// name one inbox. Default: the consumer's name.
+        pub inbox: Option<String>,
         /// A table or view with a row for each applied message. Default: the marker table, as a client package
         /// writes it.
         pub table: Option<String>,

@@ -36,15 +36,13 @@ impl Neighbour {
             Database::Server { url, .. } => url.expose(),
             Database::Sqlite { path } => format!("sqlite:{}", path.display()),
         });
-        let overrides = url.map(Override::default_store);
-        let config = Config::read_as(
-            Owner::OtherService,
-            overrides.as_slice(),
-            &shown,
-            &text,
-            directory,
-            &Environment::of_process(),
-        )?;
+        let environment = Environment::of_process();
+        let read = |overrides: Option<Override>| {
+            Config::read_as(Owner::OtherService, overrides.as_slice(), &shown, &text, directory, &environment)
+        };
+        // The file's own URL may be a variable that only that service has.
+        let with_our_url = |error| read(url.clone().map(Override::store)).map_err(|_| error);
+        let config = read(url.clone().map(Override::default_store)).or_else(with_our_url)?;
         let server_connections = config.store.server_connections;
         let store =
             self.store.clone().map_or(config.store, |store| StoreConfig { server_connections, ..store });

@@ -54,6 +54,8 @@ pub struct QueueIdentity {
 struct RecordPlace {
     database: Option<String>,
     table: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    inbox: Option<String>,
 }
 
 /// The replacement of an identity that has records by another one.
@@ -190,8 +192,9 @@ impl ConsumerIdentity {
     }
 
     fn describe_place(&self) -> String {
-        let RecordPlace { database, table } = self.records.clone().unwrap_or_default();
+        let RecordPlace { database, table, inbox } = self.records.clone().unwrap_or_default();
         let table = table.unwrap_or_else(|| self.marker_table.clone());
+        let table = inbox.map_or_else(|| table.clone(), |inbox| format!("{table} under the name {inbox:?}"));
         database.map_or_else(|| table.clone(), |database| format!("{table} in [database.{database}]"))
     }
 }
@@ -209,6 +212,7 @@ impl RecordPlace {
         config.keeps_records(consumer).then(|| Self {
             database: applied.and_then(|it| it.database.clone()),
             table: applied.and_then(|it| Some(it.table.as_ref()?.name.clone())),
+            inbox: config.applied_inbox(consumer).map(str::to_owned),
         })
     }
 }

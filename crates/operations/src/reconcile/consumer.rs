@@ -85,8 +85,9 @@ async fn check_queue(
         let compared = foreign::check(run, recipient, reported, folder, unverified).await?;
         if recipient.has_markers() {
             // `foreign` has found the missing events. A marker without an event is extra only if the service seems
-            // to use no other key than the config's.
-            let scope = Scope { missing: false, extra: compared.derives_all_keys, since: recipient.since };
+            // to use no other key than the config's, and its inbox has no other queue.
+            let extra = compared.derives_all_keys && !receiver.config.shares_markers(&receiver.consumer);
+            let scope = Scope { missing: false, extra, since: recipient.since };
             let mut outcome = effects::check(run, recipient, receiver, scope, folder, unverified).await?;
             outcome.add_findings(compared.outcome);
             outcome

@@ -112,7 +112,7 @@ fn sole_owner(run: &Reconciler<'_>, senders: &[(usize, &Sender)]) -> Owner {
 /// Returns the query for these columns of the consumer's markers.
 fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
     let table = &receiver.config.inbox;
-    let only = (table.actual("consumer_name").to_owned(), receiver.consumer.consumer.name().to_owned());
+    let only = (table.actual("consumer_name").to_owned(), receiver.consumer.marker_name().to_owned());
     Rows { table: table.table.clone(), only: Some(only), columns, ..Rows::default() }
 }
 
@@ -157,7 +157,7 @@ async fn marker_scan(
     let rows = Rows { at, ..marker_rows(receiver, columns) };
     let walk = inbox.database().walk(rows).await?;
 
-    let consumer = receiver.consumer.consumer.name().to_owned();
+    let consumer = receiver.consumer.marker_name().to_owned();
     let table = Box::new(walk.clone());
     let receiver = receiver.clone();
     let entry = move |TypedRow { position, cells, age, .. }| {
@@ -416,7 +416,7 @@ async fn verdicts_of(
         let asked: Vec<_> =
             read.iter().map(|(message, operation)| (message, operation.as_ref().ok())).collect();
 
-        let mut traced = receiver.inbox.clone()?.trace_all(receiver.consumer.consumer.name(), &asked).await?;
+        let mut traced = receiver.inbox.clone()?.trace_all(receiver.consumer.marker_name(), &asked).await?;
         for found in &mut traced {
             sender.hide_marker_of_sibling(receiver, found);
         }

@@ -214,7 +214,7 @@ impl Recipient {
     /// Returns the marker table, and the consumer name in the recipient's markers.
     pub(super) fn markers(&self) -> (&Answer<Inbox>, &str) {
         match &self.role {
-            RecipientRole::Consumer(receiver, _) => (&receiver.inbox, receiver.consumer.consumer.name()),
+            RecipientRole::Consumer(receiver, _) => (&receiver.inbox, receiver.consumer.marker_name()),
             RecipientRole::Handler(handler) => (&handler.inbox, &handler.marker_name),
         }
     }

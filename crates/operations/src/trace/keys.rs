@@ -64,7 +64,7 @@ pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<RecordsOfKey<'p>>
 pub async fn look_up_message<'p>(places: &'p Places, id: &str) -> Vec<RecordsOfKey<'p>> {
     let of_consumers = places.receivers.iter().map(|receiver| async move {
         let finding = async {
-            query(receiver.inbox.clone()?.key_of_message(receiver.consumer.consumer.name(), id)).await
+            query(receiver.inbox.clone()?.key_of_message(receiver.consumer.marker_name(), id)).await
         };
         Some(match finding.await {
             Ok(key) => {

@@ -131,7 +131,7 @@ async fn read_states(
         let asked: Vec<_> =
             read.iter().map(|(message, operation)| (message, operation.as_ref().ok())).collect();
         let traced =
-            query(receiver.inbox.clone()?.trace_all(receiver.consumer.consumer.name(), &asked)).await?;
+            query(receiver.inbox.clone()?.trace_all(receiver.consumer.marker_name(), &asked)).await?;
         for (index, mut found) in traced.into_iter().enumerate() {
             sender.hide_marker_of_sibling(receiver, &mut found);
             states[index] = ReceptionState::of(

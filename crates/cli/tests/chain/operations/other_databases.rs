@@ -131,4 +131,41 @@ async fn a_variable_in_the_config_of_another_service_is_not_taken_for_this_datab
 
     ours.append_config(&format!("url = '{}'", theirs.store_url()));
     reconcile().assert_stdout(0, &["erp/sync"]);
+    // With the URL, the other service's variable need not exist.
+    run_command(&["reconcile"], &ours.config).assert_stdout(0, &["erp/sync"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_queues_of_one_inbox_are_checked_against_its_markers() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let consumer = |name: &str| {
+        format!(
+            "[[consumer]]\nname = '{name}'\nsource = 'bus'\nqueue = '{name}'\nevents = ['{name}']\nexternal = true\n\
+             applied.inbox = 'points'\nkey = '{name}:{{id}}'\nbind.id = {{ pointer = '/id', type = 'integer' }}\n"
+        )
+    };
+    let bus = "[destination.bus]\ntype = 'embedded'\npath = 'queue.db'\n\
+               queue = [{ name = 'award', bindings = ['award'] }, { name = 'revoke', bindings = ['revoke'] }]\n\
+               [[route]]\nevent_type = '*'\ndestination = 'bus'\n[reconcile]\nwork_folder = 'work'\n";
+    let consumers = consumer("award") + &consumer("revoke");
+    deployment.write_config(&[&base_config(&deployment.store_url()), bus, &consumers].concat());
+    set_up(&deployment.config);
+    deployment.insert_event("e-1", "award", r#"{"id": 1}"#).await;
+    deployment.insert_event("e-2", "revoke", r#"{"id": 1}"#).await;
+    let mut relay = Child::start("relay", &deployment.config, &[]);
+    deployment.until_sent(WAIT_LIMIT, 2).await;
+    relay.drain(WAIT_LIMIT).await;
+    run_command(&["trace", "e-2"], &deployment.config).assert_stdout(3, &["no marker of revoke:1"]);
+
+    deployment
+        .run(
+            "INSERT INTO consumed_operation (consumer_name, business_key, event_id)
+             VALUES ('points', 'award:1', 'e-1'), ('points', 'revoke:1', 'e-2')",
+        )
+        .await;
+
+    run_command(&["trace", "e-1"], &deployment.config).assert_stdout(0, &["award:1 was applied"]);
+    run_command(&["trace", "e-2"], &deployment.config).assert_stdout(0, &["revoke:1 was applied"]);
+    let checks = reconcile(&deployment, "--grace 0s", 0)["checks"].take();
+    assert_eq!(lines(&checks, &["name"]), ["award", "revoke"]);
 }

@@ -22,6 +22,9 @@ impl Recipient {
         let mut hasher = DefaultHasher::new();
         // The config key `applied` says where another program records its events.
         self.applied().hash(&mut hasher);
+        if let Some(inbox) = self.config().applied_inbox(self.consumer()) {
+            inbox.hash(&mut hasher);
+        }
         if let Some(Receiver { config, consumer, .. }) = self.receiver() {
             (&consumer.source, &consumer.queue, &consumer.events).hash(&mut hasher);
             consumer.consumer.key().as_str().hash(&mut hasher);
