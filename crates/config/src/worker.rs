@@ -1,7 +1,9 @@
 //! Derives the config of a client package's worker from its few options, for `consign worker-config`.
 //!
 //! The result follows the config of `consign init --push-to`. It has no secret: the database's URL is in a variable, and the
-//! signing key in a file.
+//! signing key in a file. The Spring Boot starter can add a [`broker`], and a file of the user that precedes the result.
+
+mod broker;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -10,6 +12,8 @@ use std::ops::RangeInclusive;
 use consign_core::relay::RelaySettings;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+use broker::BrokerOptions;
 
 const CONCURRENCY: u64 = 8;
 const OWN_CONNECTIONS: u64 = 4;
@@ -28,7 +32,8 @@ const TASK_MARGIN_SECONDS: u64 = 2;
 #[serde(default)]
 pub struct WorkerOptions {
     name: String,
-    endpoint: String,
+    /// `None` if the application has no handlers.
+    endpoint: Option<String>,
     schema: Option<String>,
     time_zone: Option<String>,
     ordered: Option<bool>,
@@ -42,6 +47,9 @@ pub struct WorkerOptions {
     types: BTreeMap<String, TypeOptions>,
     /// A hash of each type's key.
     handler_keys: toml::Table,
+    broker: Option<BrokerOptions>,
+    /// The text of the user's own config. Its `[store]`, `[[outbox]]`, `[relay]` and `[inbox]` replace the derived ones.
+    config_file: String,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -59,6 +67,8 @@ pub struct WorkerConfig {
     timeout_seconds: f64,
     /// Replaces `timeout_seconds` for these types.
     type_timeout_seconds: BTreeMap<String, f64>,
+    /// An earlier binary, which would ignore the starter's options, gives no version.
+    version: &'static str,
 }
 
 /// An invalid option. The package prints the error after its own name of the option.
@@ -77,11 +87,26 @@ impl WorkerOptions {
         let retention_days = integer("retention_days", &self.retention_days, 7..=36_500)?;
         self.check_selection()?;
 
+        let handled_types: Vec<String> = self.handler_keys.keys().cloned().collect();
+        if let Some(broker) = &self.broker {
+            broker.check(&handled_types)?;
+        }
+        // The commands report a syntax error, without quoting a secret.
+        let file: toml::Table = self.config_file.parse().unwrap_or_default();
+        self.check_replaced_sections(&file)?;
+        let has_other_receivers =
+            self.broker.is_some() || file.contains_key("route") || file.contains_key("consumer");
+        // Otherwise the relay's deadline and lease are those of a broker, or the user's.
+        let owns_deadline = !has_other_receivers && !file.contains_key("relay");
+
         let stated_timeout = timeout("", &self.timeout_seconds)?;
         let timeout_seconds =
             stated_timeout.unwrap_or(RelaySettings::default().publish.deadline.as_secs_f64());
         let deadline = whole_seconds(timeout_seconds);
-        let type_timeout_seconds = self.type_timeouts(stated_timeout)?;
+        let mut type_timeout_seconds = self.type_timeouts(stated_timeout)?;
+        for name in handled_types.iter().filter(|_| !owns_deadline) {
+            type_timeout_seconds.entry(name.clone()).or_insert(timeout_seconds);
+        }
         let type_deadlines = self.type_deadlines(&type_timeout_seconds);
         let longest = type_deadlines.values().copied().fold(deadline, u64::max);
 
@@ -89,39 +114,80 @@ impl WorkerOptions {
         let mode = self.ordered.map(|ordered| if ordered { "ordered" } else { "competing" });
         let list = |types: &[String]| (!types.is_empty()).then(|| types.to_vec().into());
         let mut config = TomlText::default();
-        config
-            .section("[store]")
-            .key("url", "${DATABASE_URL}")
-            .optional("schema", self.schema.as_deref().map(Into::into))
-            .optional("time_zone", self.time_zone.as_deref().map(Into::into))
-            .number("server_connections", connections.unwrap_or(OWN_CONNECTIONS));
-        config
-            .section("[[outbox]]")
-            .key("table", "outbox_event")
-            .optional("retention_days", retention_days.map(toml_number));
-        config
-            .section("[relay]")
-            .optional("mode", mode.map(Into::into))
-            .optional("sweep_delay_seconds", (self.ordered == Some(false)).then(|| toml_number(0)))
-            .number("publish_deadline_seconds", deadline)
-            .number("lease_seconds", LEASE_SECONDS)
-            .number("drain_seconds", longest + DRAIN_MARGIN_SECONDS);
-        let type_deadlines: toml::Table =
-            type_deadlines.into_iter().map(|(name, seconds)| (name, toml_number(seconds))).collect();
-        config
-            .section("[[consumer]]")
-            .key("name", &self.name)
-            .key("push_to", &self.endpoint)
-            .number("concurrency", concurrency)
-            .optional("signing_files", list(&["webhook.key".into()]))
-            .optional("only_types", self.only_types.as_deref().and_then(list))
-            .optional("except_types", list(&self.except_types))
-            .optional("timeout_seconds", (!type_deadlines.is_empty()).then(|| type_deadlines.into()))
-            .optional(
-                "handler_keys",
-                (!self.handler_keys.is_empty()).then(|| self.handler_keys.clone().into()),
-            );
-        Ok(WorkerConfig { config: config.0, concurrency, timeout_seconds, type_timeout_seconds })
+        if !file.contains_key("store") {
+            config
+                .section("[store]")
+                .key("url", "${DATABASE_URL}")
+                .optional("schema", self.schema.as_deref().map(Into::into))
+                .optional("time_zone", self.time_zone.as_deref().map(Into::into))
+                .number("server_connections", connections.unwrap_or(OWN_CONNECTIONS));
+        }
+        if !file.contains_key("outbox") {
+            config
+                .section("[[outbox]]")
+                .key("table", "outbox_event")
+                .optional("retention_days", retention_days.map(toml_number));
+        }
+        if !file.contains_key("relay") {
+            config
+                .section("[relay]")
+                .optional("mode", mode.map(Into::into))
+                .optional("sweep_delay_seconds", (self.ordered == Some(false)).then(|| toml_number(0)))
+                .optional("publish_deadline_seconds", owns_deadline.then(|| toml_number(deadline)))
+                .optional("lease_seconds", owns_deadline.then(|| toml_number(LEASE_SECONDS)))
+                .number("drain_seconds", longest + DRAIN_MARGIN_SECONDS);
+        }
+        if self.endpoint.is_none() && !self.name.is_empty() && !file.contains_key("inbox") {
+            // The application's own listeners need the marker table.
+            config.section("[inbox]").optional("other_names", list(std::slice::from_ref(&self.name)));
+        }
+        if let Some(broker) = &self.broker {
+            broker.write(&mut config);
+        }
+
+        if let Some(endpoint) = &self.endpoint {
+            let type_deadlines: toml::Table =
+                type_deadlines.into_iter().map(|(name, seconds)| (name, toml_number(seconds))).collect();
+            config
+                .section("[[consumer]]")
+                .key("name", &self.name)
+                .key("push_to", endpoint)
+                .optional("events", list(&handled_types).filter(|_| has_other_receivers))
+                .number("concurrency", concurrency)
+                .optional("signing_files", list(&["webhook.key".into()]))
+                .optional("only_types", self.only_types.as_deref().and_then(list))
+                .optional("except_types", list(&self.except_types))
+                .optional("timeout_seconds", (!type_deadlines.is_empty()).then(|| type_deadlines.into()))
+                .optional(
+                    "handler_keys",
+                    (!self.handler_keys.is_empty()).then(|| self.handler_keys.clone().into()),
+                );
+        }
+        let version = env!("CARGO_PKG_VERSION");
+        Ok(WorkerConfig { config: config.0, concurrency, timeout_seconds, type_timeout_seconds, version })
+    }
+
+    /// Fails if a section of the user's file would hide a setting of the application.
+    fn check_replaced_sections(&self, file: &toml::Table) -> Result<(), InvalidOption> {
+        let settings = [
+            ("store", "schema", self.schema.clone().filter(|schema| schema != "public").map(Value::from)),
+            ("store", "time_zone", self.time_zone.clone().map(Value::from)),
+            ("store", "server_connections", Some(self.own_connections.clone())),
+            ("outbox", "retention_days", Some(self.retention_days.clone())),
+            ("relay", "mode", self.ordered.map(|it| Value::from(if it { "ordered" } else { "competing" }))),
+        ];
+        for (name, key, value) in settings {
+            let section = file.get(name).map(|section| section.get(0).unwrap_or(section));
+            if let Some(value) = value.filter(|value| !value.is_null())
+                && section.is_some_and(|section| section.get(key).is_none())
+            {
+                let error = format!(
+                    "has its own section {name}, which replaces the derived one: add {key} = {value}"
+                );
+                return Err(InvalidOption { option: "config_file", error });
+            }
+        }
+        Ok(())
     }
 
     fn check_selection(&self) -> Result<(), InvalidOption> {
@@ -153,7 +219,8 @@ impl WorkerOptions {
                 && !self.except_types.contains(name)
         };
         let deadline = |(name, seconds): (&String, &f64)| {
-            let margin = if self.types[name].is_task { TASK_MARGIN_SECONDS } else { 0 };
+            let is_task = self.types.get(name).is_some_and(|options| options.is_task);
+            let margin = if is_task { TASK_MARGIN_SECONDS } else { 0 };
             (name.clone(), whole_seconds(*seconds) + margin)
         };
         timeouts.iter().filter(|(name, _)| is_taken(name)).map(deadline).collect()
@@ -224,6 +291,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::{Config, Environment};
+
+    const ENDPOINT: &str = "http://127.0.0.1:1/";
 
     fn derive(options: Value) -> Result<WorkerConfig, InvalidOption> {
         serde_json::from_value::<WorkerOptions>(options).unwrap().derive()
@@ -237,7 +307,8 @@ mod tests {
             "Mail": {"is_task": true},
         });
 
-        let options = json!({"types": types, "except_types": ["Export"], "timeout_seconds": 15});
+        let options =
+            json!({"endpoint": ENDPOINT, "types": types, "except_types": ["Export"], "timeout_seconds": 15});
         let config = derive(options).unwrap().config;
 
         let config: toml::Table = config.parse().unwrap();
@@ -260,13 +331,47 @@ mod tests {
     }
 
     #[test]
+    fn the_users_file_and_the_derived_sections_are_one_config() {
+        let file = "[relay]\nbatch_rows = 7\n[[destination.main.queue]]\nname = 'own'\nbindings = ['#']\n\
+                    [[route]]\nevent_type = 'Viewed'\ndestination = 'main'\nsubscribers = 'optional'\n";
+        let broker = json!({"type": "rabbitmq", "exchange": "shop", "queues": {"points": ["OrderPaid"]}});
+        let derived = derive(json!({"broker": broker, "config_file": file})).unwrap().config;
+
+        let variables = [("DATABASE_URL", "mysql://app@db/shop"), ("BROKER_URL", "amqp://app:secret@mq/%2f")];
+        let environment =
+            Environment { variables: variables.map(|(name, url)| (name.into(), url.into())).into() };
+        let config = Config::read("f", &[file, &derived].concat(), "".as_ref(), &environment).unwrap();
+
+        let routes: Vec<_> = config.routes.rules().iter().map(|rule| rule.event_type.as_str()).collect();
+        assert_eq!(routes, ["Viewed", "*"]);
+        assert_eq!(config.destinations.values().next().unwrap().queue_names()[..2], ["own", "points"]);
+    }
+
+    #[test]
+    fn a_slow_handler_beside_a_broker_does_not_lengthen_the_brokers_deadline() {
+        let broker = json!({"type": "kafka", "topic": "shop", "events": ["Order*"]});
+        let options = json!({"endpoint": ENDPOINT, "handler_keys": {"Bill": "1"}, "timeout_seconds": 90, "broker": broker});
+
+        let config: toml::Table = derive(options).unwrap().config.parse().unwrap();
+
+        assert_eq!(config["relay"].get("publish_deadline_seconds"), None);
+        assert_eq!(config["consumer"][0]["timeout_seconds"]["Bill"].as_integer(), Some(90));
+        assert_eq!(config["consumer"][0]["events"], toml::Value::from(vec!["Bill"]));
+    }
+
+    #[test]
     fn an_error_names_its_option() {
+        let beside_handler = |events: &[&str]| json!({"handler_keys": {"OrderPaid": "1"}, "broker": {"type": "kafka", "topic": "t", "events": events}});
         for (options, option) in [
             (json!({"concurrency": 1.5}), "concurrency"),
             (json!({"own_connections": "4"}), "own_connections"),
             (json!({"retention_days": 6}), "retention_days"),
             (json!({"types": {"Mail": {"timeout_seconds": 0.5}}}), "timeout_seconds"),
             (json!({"only_types": []}), "only_types"),
+            (beside_handler(&[]), "events"),
+            (beside_handler(&["Order*"]), "events"),
+            (json!({"config_file": "[store]", "time_zone": "+09:00"}), "config_file"),
+            (json!({"config_file": "[[outbox]]", "retention_days": 7}), "config_file"),
             (json!({"only_types": ["a"], "except_types": ["b"]}), "only_types"),
         ] {
             assert_eq!(derive(options).unwrap_err().option, option);

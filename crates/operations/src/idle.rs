@@ -34,6 +34,7 @@ pub struct IdleCheck {
     queues: Vec<QueueReader>,
     /// A place that could not be read at the start has no entry, so all its dead letters count as new.
     dead_at_start: DeadCounts,
+    ignores_other_services: bool,
 }
 
 /// The outboxes by their names. They are kept, so that each reads its table's layout only once.
@@ -59,9 +60,22 @@ impl IdleCheck {
     pub async fn start(config: Arc<Config>, store: Store) -> Self {
         let queues = config.consumers.iter().map(|_| QueueReader::default()).collect();
         let outboxes = Outboxes::open(&config, &store);
-        let mut check = Self { config, store, outboxes, queues, dead_at_start: DeadCounts::new() };
+        let mut check = Self {
+            config,
+            store,
+            outboxes,
+            queues,
+            dead_at_start: DeadCounts::new(),
+            ignores_other_services: false,
+        };
         check.dead_at_start = check.count_dead_letters(&mut Vec::new()).await;
         check
+    }
+
+    /// Leaves out the queues of the external consumers that keep no records in this database.
+    #[must_use]
+    pub fn ignoring_other_services(self) -> Self {
+        Self { ignores_other_services: true, ..self }
     }
 
     /// Describes everything that is due, in flight, queued or parked, and every place that cannot be read.
@@ -69,7 +83,7 @@ impl IdleCheck {
     /// The places are read in the order in which an event passes them, so an event that moves on is not missed. A push
     /// or a follow-up event returns to the outbox, where only the next call finds it.
     pub async fn find_unfinished_work(&mut self) -> Vec<String> {
-        let Self { config, store, outboxes, queues, .. } = self;
+        let Self { config, store, outboxes, queues, ignores_other_services, .. } = self;
         let mut reasons = Vec::new();
         for (outbox, found) in for_each_outbox(&config.outboxes, |it| read_outbox(config, outboxes, it)).await
         {
@@ -77,6 +91,9 @@ impl IdleCheck {
             reasons.extend(found.iter().map(|reason| format!("outbox {:?}: {reason}", outbox.name)));
         }
         for (consumer, reader) in config.consumers.iter().zip(queues) {
+            if *ignores_other_services && consumer.is_other_service() {
+                continue;
+            }
             let reason = read_queue(reader, config, consumer).await;
             reasons.extend(reason.map(|reason| format!("consumer {:?}: {reason}", consumer.consumer.name())));
         }
@@ -115,6 +132,9 @@ impl IdleCheck {
             record(format!("outbox {:?}", outbox.name), "dead letter", of_half(config.produces(), count));
         }
         for queue in dead_queues(config) {
+            if self.ignores_other_services && queue.consumer.is_other_service() {
+                continue;
+            }
             record(format!("queue {:?}", queue.name), "dead letter", queue.depth().await);
         }
         if config.consumes() {

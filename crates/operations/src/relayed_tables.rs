@@ -83,6 +83,19 @@ impl RelayedTable {
         let is_understood = |record: &Self| !record.targets.contains(&RouteTarget::Unknown);
         self.inbox.is_some() && self.inbox == other.inbox && is_understood(self) && is_understood(other)
     }
+
+    /// Returns whether the worker with the record `own` may replace this record. One that publishes needs only a common
+    /// receiver, because routes and a broker's address change between deployments.
+    fn admits(&self, own: &Self) -> bool {
+        if own.inbox.is_some() {
+            return self.has_same_inbox(own);
+        }
+        let is_common = |target: &RouteTarget| {
+            let has_its_name = |other: &RouteTarget| target.name().is_some() && target.name() == other.name();
+            own.targets.contains(target) || own.targets.iter().any(has_its_name)
+        };
+        !self.push_consumers.is_disjoint(&own.push_consumers) || self.targets.iter().any(is_common)
+    }
 }
 
 /// Fails if the record in this session's own tables cannot be parsed.

@@ -141,7 +141,9 @@ pub async fn run_both(arguments: RunArguments) -> anyhow::Result<Exit> {
     let worker = worker.then(|| Worker::new(&config, take_over)).transpose()?;
     let controls = Controls::watch(common, &config, worker)?;
     if until_idle {
-        Box::pin(until_idle::run(&config, controls, timeout)).await
+        let exit = Box::pin(until_idle::run(&config, controls, timeout)).await?;
+        finish_before_exit(LAST_READS_LIMIT).await;
+        Ok(exit)
     } else {
         run_until_shutdown(&config, ProcessRole::Both, controls).await
     }
@@ -417,7 +419,7 @@ async fn serve(
     };
     let starting = async {
         let service = start_service(spec, shutdown.clone()).await?;
-        if let Some(Worker { inbox, .. }) = &worker {
+        if let Some(Worker { inbox: Some(inbox), .. }) = &worker {
             tracing::info!(inbox, "running");
         } else {
             tracing::info!(relays = relay_count, consumers, "running");

@@ -52,6 +52,16 @@ pub fn route_targets(config: &Config, outbox: &OutboxConfig) -> BTreeSet<RouteTa
     targets
 }
 
+impl RouteTarget {
+    /// Returns the name of the topic, exchange or queue.
+    pub fn name(&self) -> Option<&str> {
+        match self {
+            Self::Topic { name, .. } | Self::Exchange { name, .. } | Self::Queue { name, .. } => Some(name),
+            Self::Endpoint { .. } | Self::Worker { .. } | Self::Unknown => None,
+        }
+    }
+}
+
 impl fmt::Display for RouteTarget {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -68,7 +68,7 @@ async fn find_user(
     entry: Option<&Entry>,
 ) -> Result<Option<OutboxUser>, StoreError> {
     match entry.map_or_else(|| Some(unknown_record()), |it| it.get(&own.table)) {
-        Some(record) => Ok((!record.has_same_inbox(own)).then_some(OutboxUser::Recorded(record.targets))),
+        Some(record) => Ok((!record.admits(own)).then_some(OutboxUser::Recorded(record.targets))),
         None => find_user_elsewhere(outbox, own).await,
     }
 }
@@ -92,7 +92,7 @@ async fn find_user_elsewhere(outbox: &Outbox, own: &RelayedTable) -> Result<Opti
     let mut records = RelayedTable::read_all(outbox.database()).await?;
     records.retain(|record| record.table == own.table);
     if !records.is_empty() {
-        let other = records.into_iter().find(|record| !record.has_same_inbox(own));
+        let other = records.into_iter().find(|record| !record.admits(own));
         return Ok(other.map(|record| OutboxUser::Recorded(record.targets)));
     }
     Ok((relay_activity(outbox).await? == RelayActivity::Running).then_some(OutboxUser::Unrecorded))

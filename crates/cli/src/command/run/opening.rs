@@ -74,7 +74,7 @@ pub(super) async fn set_up(
 }
 
 /// Makes one attempt to connect and to check the tables.
-async fn prepare(
+pub(super) async fn prepare(
     config: &Config,
     role: ProcessRole,
     worker: Option<&Worker>,
@@ -87,7 +87,7 @@ async fn prepare(
         Reach::Home
     };
     let store = parts::open_store_to(config, must_reach).await;
-    let store = if worker.is_some() { store.context(worker::CANNOT_CONNECT) } else { store }?;
+    let store = if worker.is_some() { store.context(worker::advice().cannot_connect) } else { store }?;
     // `migrate` creates no outbox for a config that only consumes. If one exists, it is still relayed, because a row
     // can name its destination without a route.
     let has_one_outbox = matches!(&config.outboxes[..], [only] if only.database.is_none());

@@ -1,7 +1,7 @@
 //! Records where this process sends the events of its outboxes, and announces that it is reading them.
 //!
 //! `consign init` reads the record, and `status` the announcement. The relays depend on neither, so a failure is only
-//! logged. A worker only announces here, because it has written its record before it started.
+//! logged. The worker of a sole inbox only announces here, because it has written its record before it started.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +32,7 @@ pub(super) struct RelayRecord {
 impl RelayRecord {
     pub(super) fn start(config: &Arc<Config>, home: Database, controls: &Controls) -> Self {
         let process = format!("{:032x}", u128::from_le_bytes(SystemDraw.bits()));
-        let recorder = match controls.worker {
+        let recorder = match controls.worker.as_ref().and_then(|worker| worker.inbox.as_ref()) {
             Some(_) => RelayRecorder::of_worker(home, process),
             None => RelayRecorder::new(home, process),
         };

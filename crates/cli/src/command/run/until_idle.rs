@@ -21,6 +21,7 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::worker::is_starter;
 use super::{Controls, ProcessRole, run_parts};
 
 /// The pause between checks is a tenth of the round's duration so far, within these bounds. A short run then ends promptly.
@@ -45,7 +46,9 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
         let start_check = async |store: &Store| {
             let mut check = check.lock().await;
             if check.is_none() {
-                *check = Some(IdleCheck::start(Arc::clone(config), store.clone()).await);
+                let started = IdleCheck::start(Arc::clone(config), store.clone()).await;
+                // An application's test runs with its production config, but without the other services.
+                *check = Some(if is_starter() { started.ignoring_other_services() } else { started });
             }
         };
 
