@@ -8,6 +8,7 @@ from uuid import uuid4
 
 import pytest
 
+import variants_java
 import variants_node
 import variants_python
 from pgpool import PRIMARY, lagging_standby, through_pgpool
@@ -19,7 +20,7 @@ from variants import VARIANTS
 from workers import Program, Site, create_tables
 
 # Add a language's worker programs here.
-PROGRAMS = [*variants_python.WORKERS, *variants_node.WORKERS]
+PROGRAMS = [*variants_python.WORKERS, *variants_node.WORKERS, *variants_java.WORKERS]
 
 CONFIG = """
 store = {{ url = "{url}"{schema} }}
@@ -128,7 +129,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
             case = describe(program, kind)
             usual = {"library": program.library if kind in program.main_on else "", "database": "postgres"}
             if all(matches(case, marker.kwargs) for marker in markers("only_worker")):
-                marks = [] if runs_in_ci(case, markers("in_ci"), usual) else [pytest.mark.full]
+                is_added = any(matches(case, marker.kwargs) for marker in markers("also_in_ci"))
+                marks = [] if is_added or runs_in_ci(case, markers("in_ci"), usual) else [pytest.mark.full]
                 cases.append(pytest.param((program, kind), marks=marks, id="-".join(case.values())))
     metafunc.parametrize("empty_site", cases, indirect=True)
 

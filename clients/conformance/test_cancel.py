@@ -10,7 +10,7 @@ import pytest
 from cases import on_both, rule_of_consign
 from workers import PATIENT, Site, Worker
 
-pytestmark = pytest.mark.servers
+pytestmark = [pytest.mark.servers, pytest.mark.only_worker(language="python node")]
 
 Step = dict[str, object]
 

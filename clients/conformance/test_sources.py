@@ -8,11 +8,13 @@ import pytest
 from projects import ROOT, VERSION, WORK, Project, check_in_parallel
 from selection import selected_values
 from variants import VARIANTS
+from variants_java import WORKERS
 
 
 def projects_of(language: str) -> list[Project]:
     """Returns the language's package, and then its programs."""
     programs = [each.program for each in VARIANTS if each.language == language]
+    programs += [each.project for each in WORKERS if each.language == language]
     packages = [program.package for program in programs if program.package]
     return list({project.path: project for project in (*packages, *programs)}.values())
 
@@ -32,4 +34,5 @@ def test_package_builds_installs_and_passes_its_linters(
 
 def test_packages_have_the_version_of_consign() -> None:
     assert tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"] == VERSION
-    assert f"<version>{VERSION}</version>" in (ROOT / "clients/java/pom.xml").read_text()
+    for module in (".", "outbox", "starter"):
+        assert f"\n  <version>{VERSION}</version>" in (ROOT / "clients/java" / module / "pom.xml").read_text()

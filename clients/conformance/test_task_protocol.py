@@ -123,6 +123,7 @@ def check_case(site: Site, relay: Relay, name: str, case: Mapping[str, Any]) -> 
 @pytest.mark.servers
 @pytest.mark.pooled
 @on_both
+@pytest.mark.also_in_ci(library="boot4", database="postgres mysql")
 def test_package_follows_the_table_of_cases(site: Site) -> None:
     """The cases share a worker, because its start takes longer than all of them."""
     site.database.execute("CREATE TABLE callback (name VARCHAR(128), kind VARCHAR(16))")

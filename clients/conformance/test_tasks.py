@@ -11,14 +11,14 @@ from uuid import UUID, uuid4
 import pytest
 from sqlalchemy import Connection, NullPool, create_engine, text
 
-from cases import on_both, rule_of_consign
+from cases import also_on_spring, on_both, rule_of_consign
 from selection import IS_FULL
 from workers import PATIENT, Site, Worker, read_lines
 
 pytestmark = [pytest.mark.servers, pytest.mark.pooled]
 
 IDLE_SECONDS = 10 if IS_FULL else 1
-LOCATED = re.compile(r"ProviderError at \S*worker\.(py|js|ts):\d+")
+LOCATED = re.compile(r"ProviderError at \S*[wW]orker\.(py|js|ts|java):\d+")
 # A part of ProviderError's message, which stands for a quoted payload.
 PRIVATE = "card 4242"
 ALWAYS = 1000
@@ -338,6 +338,7 @@ def test_running_handler_locks_no_row_of_another_key(site: Site) -> None:
     assert waiting.read("status") == "SENDING"
 
 
+@also_on_spring
 def test_events_with_one_key_never_overlap(site: Site) -> None:
     handlers = {"Task": {"task": True, "key": "order:{order}", "fingerprint": []}}
     first = Job(site, order=1, **site.held)
@@ -354,6 +355,7 @@ def test_events_with_one_key_never_overlap(site: Site) -> None:
 
 
 @on_both
+@also_on_spring
 def test_lease_outlasts_the_timeout_and_its_loss_stops_the_task(site: Site) -> None:
     """One test covers both rules, because each has to wait five seconds for a renewal."""
     timed_out, lost = site.folder / "timed-out", site.folder / "lost"
@@ -396,6 +398,7 @@ def test_task_that_blocks_the_event_loop_is_not_stopped(site: Site) -> None:
 
 @pytest.mark.in_ci(library="sqlalchemy plain")
 @pytest.mark.only_worker(database="postgres")
+@also_on_spring
 def test_call_is_not_repeated_because_the_pool_has_lost_its_connections(site: Site) -> None:
     jobs = [Job(site, before=["SELECT 1"], **site.held), Job(site, sql=None, **site.held)]
     start(site)

@@ -20,7 +20,7 @@ from uuid import uuid4
 import pytest
 
 import variants_python
-from cases import on_both, rule_of_consign
+from cases import also_on_spring, on_both, only_scripts, rule_of_consign
 from projects import plain_url
 from servers import DEADLINE_SECONDS, Database, Processes, reserved_port
 from service import running
@@ -55,6 +55,7 @@ def derived_config(site: Site) -> Path:
 
 @on_both
 @pytest.mark.in_ci(library="sqlalchemy asyncio django flask prisma")
+@also_on_spring
 def test_each_event_is_applied_once(site: Site) -> None:
     """Each library has its own code to start a worker."""
     jobs = [site.emit(event_type) for event_type in ("Job", "Other") * 10]
@@ -273,6 +274,7 @@ def test_schema_gives_a_second_inbox_its_own_outbox(empty_site: Site) -> None:
 
 
 @on_both
+@pytest.mark.also_in_ci(library="boot4", database="mysql")
 def test_pool_on_another_database_than_consign_is_refused(site: Site, tmp_path: Path) -> None:
     job = site.emit()
     url = plain_url(site.database.url)
@@ -297,6 +299,7 @@ def test_pool_on_another_database_than_consign_is_refused(site: Site, tmp_path: 
 
 @rule_of_consign
 @pytest.mark.only_worker(database="postgres")
+@only_scripts
 def test_url_that_consign_cannot_use_names_the_workers_option(site: Site) -> None:
     url = plain_url(site.database.url.update_query_dict({"options": "--no_such_setting=1"}))
 
@@ -321,6 +324,8 @@ def test_outbox_of_a_brokers_relay_is_refused(site: Site) -> None:
 
 @pytest.mark.parametrize("how", ["SIGTERM", "Ctrl-C", "SIGTERM to both"])
 def test_signal_lets_the_running_handler_finish(site: Site, how: str) -> None:
+    # A shell's background job ignores SIGINT, and a JVM that inherits this keeps ignoring it.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     worker, job = start_with_running_handler(site)
     child = worker.child()
 
@@ -337,6 +342,7 @@ def test_signal_lets_the_running_handler_finish(site: Site, how: str) -> None:
     assert (site.effects(), site.events(), is_running(child)) == ([job], {job: "SENT"}, False)
 
 
+@only_scripts
 def test_second_signal_ends_both_processes_at_once(site: Site) -> None:
     worker, _ = start_with_running_handler(site)
     child = worker.child()
@@ -354,6 +360,7 @@ def test_second_signal_ends_both_processes_at_once(site: Site) -> None:
     assert site.effects() == []
 
 
+@also_on_spring
 def test_consign_ends_with_a_killed_worker(site: Site) -> None:
     # A Python handler also forks a process, which inherits the pipe and outlives the worker.
     worker, job = start_with_running_handler(site, fork=site.held["wait_for"])
@@ -369,6 +376,7 @@ def test_consign_ends_with_a_killed_worker(site: Site) -> None:
     assert site.effects() == [job]
 
 
+@only_scripts
 def test_worker_fails_with_a_killed_consign(site: Site) -> None:
     worker, _ = start_with_running_handler(site)
 
@@ -387,6 +395,7 @@ def test_until_idle_fails_at_its_time_limit(site: Site) -> None:
     assert site.events()[job] != "SENT"
 
 
+@only_scripts
 def test_missing_binary_is_one_clear_error(empty_site: Site) -> None:
     empty_site.binary.unlink()
 
@@ -398,6 +407,7 @@ def test_missing_binary_is_one_clear_error(empty_site: Site) -> None:
 
 
 @pytest.mark.parametrize("script", ["""echo '{"data_format": 9, "version": "0.1.0"}'""", "exit 2"])
+@only_scripts
 def test_old_binary_is_one_clear_error(empty_site: Site, script: str) -> None:
     empty_site.binary.unlink()
     empty_site.binary.write_text(f"#!/bin/sh\n{script}\n")
@@ -410,6 +420,7 @@ def test_old_binary_is_one_clear_error(empty_site: Site, script: str) -> None:
     assert "too old" in error
 
 
+@only_scripts
 def test_missing_tables_are_one_clear_error(empty_site: Site) -> None:
     worker = empty_site.start()
 
@@ -455,6 +466,7 @@ def test_password_and_secret_stay_private(site: Site) -> None:
         site.database.execute(f"DROP USER {user}")
 
 
+@also_on_spring
 def test_server_refuses_what_consign_has_not_signed(site: Site) -> None:
     first = site.emit()
     site.start()
@@ -645,6 +657,7 @@ def test_chosen_type_without_a_handler_is_refused(empty_site: Site) -> None:
 
 
 @pytest.mark.pooled
+@only_scripts
 def test_health_probe_fails_while_every_slot_is_past_its_timeout(site: Site) -> None:
     handlers = {"Job": {"timeout_seconds": 1}, "Other": {"task": True, "timeout_seconds": 1}}
 

@@ -1,4 +1,4 @@
-"""How to build, lint and start the Java package and its conformance program."""
+"""How to build, lint and start the Java package and its conformance programs."""
 
 import os
 import re
@@ -6,15 +6,22 @@ import re
 from sqlalchemy import URL
 
 from projects import JVM, MAVEN, ROOT, Command, Project, Variant
+from selection import IS_FULL
+from workers import Program
 
 PACKAGE = Project(
     "clients/java",
     build=[[*MAVEN, "install"]],
     # One run covers the conformance program and the examples too, because Maven starts slowly.
-    lint=[[*MAVEN, "checkstyle:check", f"-Dcheckstyle.repository={ROOT}"]],
-    install=[[*MAVEN, "jar:jar", "install:install"]],
+    lint=[[*MAVEN, "--non-recursive", "checkstyle:check", f"-Dcheckstyle.repository={ROOT}"]],
+    install=[[*MAVEN, "--projects", "outbox,starter", "jar:jar", "install:install"]],
 )
 PROGRAM = Project("clients/conformance/java", build=[[*MAVEN, "compile"]], package=PACKAGE)
+SPRING_PROGRAM = Project(
+    "clients/conformance/spring",
+    build=[[*MAVEN, "compile"], *([[*MAVEN, "compile", "-Pboot3"]] if IS_FULL else [])],
+    package=PACKAGE,
+)
 OPTIONAL = re.compile(r"spring|jackson-(core|databind)-2")
 
 
@@ -44,4 +51,22 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
 VARIANTS = [
     Variant("java", "jdbc", ("servlet",), PROGRAM, launch, round_trips={"postgres": 3, "mysql": 11}),
     Variant("java", "spring", ("mvc",), PROGRAM, launch, full=True, round_trips={"postgres": 4, "mysql": 11}),
+]
+
+# A start takes seconds, so CI runs only the tests that have the marker `also_in_ci`.
+WORKERS = [
+    Program(
+        "java",
+        boot,
+        SPRING_PROGRAM,
+        [
+            "sh",
+            "-c",
+            f'exec java {" ".join(JVM)} -Djava.io.tmpdir="$TMPDIR" conformance.Application "$@"',
+            "sh",
+        ],
+        jdbc_url,
+        {"CLASSPATH": f"target/{boot}/classes:target/{boot}/dependency/*"},
+    )
+    for boot in ("boot4", "boot3")
 ]

@@ -3,114 +3,26 @@
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 https://maven.apache.org/xsd/maven-4.0.0.xsd">
   <modelVersion>4.0.0</modelVersion>
   <groupId>consign</groupId>
-  <artifactId>consign-outbox</artifactId>
+  <artifactId>consign-java</artifactId>
   <version>0.3.0</version>
-  <description>Write events to consign's transactional outbox, and consume them idempotently</description>
-  <licenses>
-    <license><name>Apache-2.0</name></license>
-    <license><name>MIT</name></license>
-  </licenses>
+  <packaging>pom</packaging>
+
+  <!-- The modules have no parent, so that each can be installed from its own jar and POM. -->
+  <modules>
+    <module>outbox</module>
+    <module>starter</module>
+  </modules>
 
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
-    <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <checkstyle.repository>${project.basedir}/../..</checkstyle.repository>
-    <spring.version>7.0.11</spring.version>
   </properties>
 
-  <dependencies>
-    <dependency>
-      <groupId>tools.jackson.core</groupId>
-      <artifactId>jackson-databind</artifactId>
-      <version>3.3.0</version>
-    </dependency>
-    <!-- Keys and fingerprints need the parser, even if an application excludes the mapper. -->
-    <dependency>
-      <groupId>tools.jackson.core</groupId>
-      <artifactId>jackson-core</artifactId>
-      <version>3.3.0</version>
-    </dependency>
-    <dependency>
-      <groupId>com.fasterxml.jackson.core</groupId>
-      <artifactId>jackson-databind</artifactId>
-      <version>2.21.7</version>
-      <optional>true</optional>
-    </dependency>
-    <dependency>
-      <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-autoconfigure</artifactId>
-      <version>4.0.10</version>
-      <optional>true</optional>
-    </dependency>
-    <dependency>
-      <groupId>io.opentelemetry</groupId>
-      <artifactId>opentelemetry-api</artifactId>
-      <version>1.68.0</version>
-      <optional>true</optional>
-    </dependency>
-    <dependency>
-      <groupId>org.springframework</groupId>
-      <artifactId>spring-jdbc</artifactId>
-      <version>${spring.version}</version>
-      <optional>true</optional>
-    </dependency>
-    <dependency>
-      <groupId>org.springframework</groupId>
-      <artifactId>spring-webmvc</artifactId>
-      <version>${spring.version}</version>
-      <optional>true</optional>
-    </dependency>
-    <dependency>
-      <groupId>jakarta.servlet</groupId>
-      <artifactId>jakarta.servlet-api</artifactId>
-      <version>6.1.0</version>
-      <scope>provided</scope>
-    </dependency>
-  </dependencies>
-
   <build>
-    <resources>
-      <resource><directory>src/main/resources</directory></resource>
-      <resource>
-        <directory>.</directory>
-        <includes><include>LICENSE-*</include></includes>
-        <targetPath>META-INF</targetPath>
-      </resource>
-    </resources>
     <plugins>
-      <plugin>
-        <artifactId>maven-resources-plugin</artifactId>
-        <version>3.3.1</version>
-      </plugin>
-      <plugin>
-        <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.14.1</version>
-        <configuration>
-          <compilerArgs>
-            <arg>-Xlint:all</arg>
-            <arg>-Xdoclint:all,-missing</arg>
-            <arg>-Werror</arg>
-          </compilerArgs>
-        </configuration>
-      </plugin>
-      <plugin>
-        <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.5.6</version>
-      </plugin>
-      <plugin>
-        <artifactId>maven-jar-plugin</artifactId>
-        <version>3.4.2</version>
-        <configuration>
-          <archive>
-            <manifestEntries>
-              <Automatic-Module-Name>consign.outbox</Automatic-Module-Name>
-            </manifestEntries>
-          </archive>
-        </configuration>
-      </plugin>
       <plugin>
         <artifactId>maven-install-plugin</artifactId>
         <version>3.1.4</version>
+        <configuration><skip>true</skip></configuration>
       </plugin>
       <plugin>
         <artifactId>maven-checkstyle-plugin</artifactId>
@@ -119,10 +31,13 @@
           <configLocation>checkstyle.xml</configLocation>
           <consoleOutput>true</consoleOutput>
           <sourceDirectories>
-            <directory>${checkstyle.repository}/clients/java/src</directory>
+            <directory>${checkstyle.repository}/clients/java/outbox/src</directory>
+            <directory>${checkstyle.repository}/clients/java/starter/src</directory>
             <directory>${checkstyle.repository}/clients/conformance/java/src</directory>
+            <directory>${checkstyle.repository}/clients/conformance/spring/src</directory>
             <directory>${checkstyle.repository}/examples/java/src</directory>
-            <directory>${checkstyle.repository}/examples/java-quickstart/src</directory>
+            <directory>${checkstyle.repository}/examples/spring-shop/orders/src</directory>
+            <directory>${checkstyle.repository}/examples/spring-shop/points/src</directory>
             <directory>${checkstyle.repository}/examples/spring/src</directory>
             <directory>${checkstyle.repository}/examples/spring-rocketmq/src</directory>
             <directory>${checkstyle.repository}/examples/java8/src</directory>

@@ -58,9 +58,22 @@ def typescript_lines() -> Iterator[str]:
     yield "} as const;"
 
 
+def java_lines() -> Iterator[str]:
+    def describe(sql: str) -> dict[str, object]:
+        text = _PARAMETER.sub("?", sql).replace("@table", "@consign_progress")
+        return {"sql": text, "parameters": _PARAMETER.findall(sql)}
+
+    dialects = {
+        dialect: {name: [describe(sql) for sql in texts] for name, texts in read_statements(dialect).items()}
+        for dialect in DIALECTS
+    }
+    yield json.dumps({"notice": NOTICE, **dialects}, indent=2)
+
+
 COPIES = {
     "python/src/consign_outbox/_run_statements.py": python_lines,
     "node/src/run-statements.ts": typescript_lines,
+    "java/outbox/src/main/resources/consign/outbox/run-statements.json": java_lines,
 }
 
 

@@ -1,0 +1,113 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
+         xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 https://maven.apache.org/xsd/maven-4.0.0.xsd">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>consign</groupId>
+  <artifactId>conformance-spring</artifactId>
+  <version>1.0</version>
+
+  <properties>
+    <maven.compiler.release>17</maven.compiler.release>
+    <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <variant>boot4</variant>
+    <boot.version>4.2.0</boot.version>
+    <starter.rabbit>spring-boot-starter-rabbitmq</starter.rabbit>
+    <flyway.group>org.springframework.boot</flyway.group>
+    <flyway>spring-boot-flyway</flyway>
+    <kafka.group>org.springframework.boot</kafka.group>
+    <kafka>spring-boot-kafka</kafka>
+  </properties>
+
+  <profiles>
+    <profile>
+      <id>boot3</id>
+      <properties>
+        <variant>boot3</variant>
+        <boot.version>3.5.16</boot.version>
+        <starter.rabbit>spring-boot-starter-amqp</starter.rabbit>
+        <flyway.group>org.flywaydb</flyway.group>
+        <flyway>flyway-core</flyway>
+        <kafka.group>org.springframework.kafka</kafka.group>
+        <kafka>spring-kafka</kafka>
+      </properties>
+      <dependencies>
+        <dependency><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-databind</artifactId></dependency>
+      </dependencies>
+    </profile>
+  </profiles>
+
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>org.springframework.boot</groupId>
+        <artifactId>spring-boot-dependencies</artifactId>
+        <version>${boot.version}</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
+
+  <dependencies>
+    <dependency>
+      <groupId>consign</groupId><artifactId>consign-spring-boot-starter</artifactId><version>0.3.0</version>
+    </dependency>
+    <dependency><groupId>com.mysql</groupId><artifactId>mysql-connector-j</artifactId></dependency>
+    <dependency><groupId>org.postgresql</groupId><artifactId>postgresql</artifactId></dependency>
+
+    <!-- Only the tests that ask for these libraries get them, because each one slows the start. -->
+    <dependency>
+      <groupId>org.springframework.boot</groupId><artifactId>${starter.rabbit}</artifactId><scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-actuator</artifactId><scope>test</scope>
+    </dependency>
+    <dependency><groupId>${kafka.group}</groupId><artifactId>${kafka}</artifactId><scope>test</scope></dependency>
+    <dependency><groupId>${flyway.group}</groupId><artifactId>${flyway}</artifactId><scope>test</scope></dependency>
+    <dependency>
+      <groupId>org.flywaydb</groupId><artifactId>flyway-database-postgresql</artifactId><scope>test</scope>
+    </dependency>
+    <dependency><groupId>com.h2database</groupId><artifactId>h2</artifactId><scope>test</scope></dependency>
+  </dependencies>
+
+  <build>
+    <directory>target/${variant}</directory>
+    <plugins>
+      <plugin>
+        <artifactId>maven-resources-plugin</artifactId>
+        <version>3.3.1</version>
+      </plugin>
+      <plugin>
+        <artifactId>maven-compiler-plugin</artifactId>
+        <version>3.14.1</version>
+        <configuration>
+          <compilerArgs>
+            <arg>-Xlint:all</arg>
+            <arg>-Werror</arg>
+          </compilerArgs>
+        </configuration>
+      </plugin>
+      <plugin>
+        <artifactId>maven-dependency-plugin</artifactId>
+        <version>3.11.0</version>
+        <executions>
+          <execution>
+            <id>needed</id>
+            <phase>compile</phase>
+            <goals><goal>copy-dependencies</goal></goals>
+            <configuration><includeScope>runtime</includeScope></configuration>
+          </execution>
+          <execution>
+            <id>optional</id>
+            <phase>compile</phase>
+            <goals><goal>copy-dependencies</goal></goals>
+            <configuration>
+              <excludeScope>runtime</excludeScope>
+              <outputDirectory>${project.build.directory}/optional</outputDirectory>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
+</project>
