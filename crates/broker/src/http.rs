@@ -26,7 +26,7 @@ mod wire_tests;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, SystemTime};
 
-use consign_core::effect::{Answer, Conversation, Duplicates, Reply, Terms};
+use consign_core::effect::{Answer, Conversation, Reply, SecondCopy, Terms};
 use consign_core::event::Event;
 use consign_core::lease::PublishAttempt;
 use consign_core::outcome::{Outcome, UnknownReason};
@@ -59,7 +59,7 @@ const LATE_RESPONSE_WAIT: Duration = Duration::from_mins(1);
 pub struct Options {
     pub url: Url,
     /// What happens at the provider if it receives the same request twice.
-    pub duplicates: Duplicates,
+    pub second_copy: SecondCopy,
     /// The header that carries the idempotency key.
     pub key_header: HeaderName,
     /// Whether to put the idempotency key in quotes, as the IETF draft specifies.
@@ -98,10 +98,10 @@ impl std::fmt::Debug for Credentials {
 
 impl Options {
     /// Returns the default options. `duplicates`, the effect of a duplicate request, has no safe default.
-    pub fn new(url: Url, duplicates: Duplicates) -> Self {
+    pub fn new(url: Url, second_copy: SecondCopy) -> Self {
         Self {
             url,
-            duplicates,
+            second_copy,
             key_header: HeaderName::from_static("idempotency-key"),
             key_quoted: false,
             encoding: Encoding::Json,
@@ -119,7 +119,7 @@ impl Options {
 
     /// Returns the provider's guarantees for duplicate requests and lookups.
     pub fn terms(&self) -> Terms {
-        Terms { duplicates: self.duplicates, settled: self.lookup.as_ref().map(|lookup| lookup.settled) }
+        Terms { duplicates: self.second_copy, settled: self.lookup.as_ref().map(|lookup| lookup.settled) }
     }
 }
 
@@ -301,7 +301,7 @@ impl Conversation for HttpConversation<'_> {
 
         // Reuse is unsafe if duplicates are harmful: the provider may close the idle connection just as a
         // request is sent, which would leave the outcome unknown.
-        if response.complete && options.duplicates != Duplicates::Harmful {
+        if response.complete && options.second_copy != SecondCopy::Harmful {
             host.keep(connection);
         }
 

@@ -40,7 +40,7 @@ pub use consign_broker::http::{
     AnswerRule, Condition, Credentials, Encoding, HeaderMap, HeaderName, HeaderValue, Lookup, Meaning,
     Network, Options, Proxies, SigningKey, TlsOptions, Url,
 };
-pub use consign_core::effect::{Duplicates, Verdict};
+pub use consign_core::effect::{SecondCopy, Verdict};
 pub use consign_core::route::Limits;
 
 /// Extra wait after the deadline: a call reads a slow body until its deadline, then needs time to report.
@@ -162,7 +162,7 @@ impl Destination for Effects {
         let options = self.provider.options();
         // With a lookup, every call needs its in-doubt record: without one, the next relay would repeat the call
         // instead of asking the provider whether it was executed.
-        if options.duplicates == Duplicates::Harmless && options.lookup.is_none() {
+        if options.second_copy == SecondCopy::Harmless && options.lookup.is_none() {
             let pushes: Vec<_> = events.filter(|event| self.is_push(event)).collect();
             self.first_pushes.prefetch(&pushes, self.cutoff.as_ref());
         }

@@ -39,7 +39,7 @@ pub use fingerprint::{Fingerprint, IdConflict};
 
 /// What a provider does with a duplicate request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Duplicates {
+pub enum SecondCopy {
     /// The provider deduplicates by idempotency key for this long after the first request.
     Recognised(Duration),
     /// The provider performs the effect again.
@@ -52,7 +52,7 @@ pub enum Duplicates {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Terms {
     /// What the provider does with a duplicate request.
-    pub duplicates: Duplicates,
+    pub duplicates: SecondCopy,
     /// Time after a call until a lookup reliably shows its result; `None` if the provider has no lookup.
     pub settled: Option<Duration>,
 }
@@ -62,9 +62,9 @@ impl Terms {
     /// idempotency key, and may arrive as late as its deadline.
     pub fn is_duplicate_safe(&self, since_first_call: Duration, until_deadline: Duration) -> bool {
         match self.duplicates {
-            Duplicates::Harmless => true,
-            Duplicates::Harmful => false,
-            Duplicates::Recognised(key_lifetime) => {
+            SecondCopy::Harmless => true,
+            SecondCopy::Harmful => false,
+            SecondCopy::Recognised(key_lifetime) => {
                 since_first_call.saturating_add(until_deadline) < key_lifetime
                     || Safeguard::DoubtAge.is_disabled_by_test()
             }
@@ -85,14 +85,14 @@ impl Terms {
         }
         let has_lookup = self.settled.is_some();
         let why = match self.duplicates {
-            Duplicates::Harmless => return None,
+            SecondCopy::Harmless => return None,
             // The routes have changed, perhaps because the original provider failed.
             _ if earlier.destination != *destination => {
                 format!("{destination} cannot check a call that was sent to {}", earlier.destination)
             }
             _ if has_lookup || self.is_duplicate_safe(earlier.since, until_deadline) => return None,
-            Duplicates::Recognised(_) => "the provider's idempotency key has expired".into(),
-            Duplicates::Harmful => "a retry could perform it twice".into(),
+            SecondCopy::Recognised(_) => "the provider's idempotency key has expired".into(),
+            SecondCopy::Harmful => "a retry could perform it twice".into(),
         };
         Some(format!(
             "may have been done at {} UTC, and {why}: ask the provider, then run `consign dead resolve ID \

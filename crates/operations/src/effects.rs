@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use consign::effects::{Duplicates, Meaning, Options};
+use consign::effects::{Meaning, Options, SecondCopy};
 use consign_config::{Config, OutboxConfig};
 use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
 use consign_core::event::{Event, EventId};
@@ -283,7 +283,7 @@ pub async fn resolve(
     }
 
     let key = records.key(id);
-    let harmless = options.duplicates == Duplicates::Harmless;
+    let harmless = options.second_copy == SecondCopy::Harmless;
     let ending = Ending {
         event: Arc::new(event),
         destination,

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign::effects::Duplicates;
+use consign::effects::SecondCopy;
 use consign_config::Config;
 use consign_core::event::Event;
 use consign_core::ports::StoreError;
@@ -58,7 +58,7 @@ pub(crate) fn consumer_at<'a>(config: &'a Config, destination: &str, event: &'a 
 pub fn retries_safely(config: &Config, destination: &str) -> bool {
     let is_safe = config
         .providers()
-        .any(|(name, it)| name.as_str() == destination && it.duplicates != Duplicates::Harmful);
+        .any(|(name, it)| name.as_str() == destination && it.second_copy != SecondCopy::Harmful);
     is_safe && !consumers_at(config, destination).is_empty()
 }
 

@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use consign_core::effect::{
-    Answer, Attempt, Conversation, Duplicates, InDoubtCall, InDoubtLog, LearntBy, OutgoingCall, Past, Reply,
+    Answer, Attempt, Conversation, InDoubtCall, InDoubtLog, LearntBy, OutgoingCall, Past, Reply, SecondCopy,
     Terms, Verdict,
 };
 use consign_core::event::{Aggregate, Event, EventId};
@@ -32,9 +32,9 @@ const DONE: Answer = Answer::bare(Verdict::Confirmed, LearntBy::Answer);
 pub fn run(seed: u64, log: &mut RunLog) {
     const OF_EFFECTS: u64 = 0x6566_6665_6374;
     let mut draw = Seeded::new(seed ^ OF_EFFECTS);
-    let duplicates = draw.pick(&[Duplicates::Harmful, Duplicates::Recognised(Duration::from_secs(KEY_KEPT))]);
+    let duplicates = draw.pick(&[SecondCopy::Harmful, SecondCopy::Recognised(Duration::from_secs(KEY_KEPT))]);
     let terms = Terms { duplicates, settled: draw.chance(50).then_some(Duration::from_secs(SETTLED)) };
-    let state = State { honours_keys: duplicates != Duplicates::Harmful, ..State::default() };
+    let state = State { honours_keys: duplicates != SecondCopy::Harmful, ..State::default() };
     let world = &World(Mutex::new(state));
     let event = Arc::new(event());
 

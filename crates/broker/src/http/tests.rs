@@ -12,7 +12,7 @@ use super::connection::HttpResponse;
 use super::*;
 
 pub(super) fn options(url: &str) -> Options {
-    Options::new(url.parse().unwrap(), Duplicates::Harmless)
+    Options::new(url.parse().unwrap(), SecondCopy::Harmless)
 }
 
 pub(super) fn event(aggregate: &str, payload: &str) -> Event {

@@ -156,7 +156,7 @@ async fn an_error_that_repeats_a_rotated_credential_is_recorded_without_its_body
         let mut options = options(&format!("http://{address}/"));
         options.allowed = vec!["127.0.0.1".parse().unwrap()];
         // The server answers once on each connection, and this setting prevents their reuse.
-        options.duplicates = Duplicates::Harmful;
+        options.second_copy = SecondCopy::Harmful;
         let provider = Provider::new(DestinationName::new("pay"), options).await.unwrap();
         let event = event("1", "{}");
         for (header, is_quoted) in [("Bearer other", true), ("Bearer opensesame", false)] {

@@ -10,7 +10,7 @@ pub mod open;
 use std::time::Duration;
 
 use consign::effects::{
-    Credentials, Duplicates, Encoding, HeaderName, HeaderValue, Network, Options, Proxies, Url,
+    Credentials, Encoding, HeaderName, HeaderValue, Network, Options, Proxies, SecondCopy, Url,
 };
 use consign_core::relay::RelaySettings;
 
@@ -40,7 +40,7 @@ pub fn read(
         checker.seconds(&key("deadline_seconds"), seconds, 1..=3600)
     });
     // Stand-in values let validation continue and report the remaining errors.
-    let duplicates = read_duplicates(checker, section, &raw, deadline).unwrap_or(Duplicates::Harmful);
+    let duplicates = read_duplicates(checker, section, &raw, deadline).unwrap_or(SecondCopy::Harmful);
     let mut options = Options::new(url.or_else(|| "https://unknown.invalid".parse().ok())?, duplicates);
 
     options.limits.deadline = deadline;
@@ -110,7 +110,7 @@ pub fn own_service(
     let stand_in = || "https://unknown.invalid".parse().expect("the constant is a valid URL");
     let url = read_url(checker, &format!("{section}.push_to"), Some(text)).unwrap_or_else(stand_in);
     // The handler deduplicates, as every consumer does.
-    let mut options = Options::new(url, Duplicates::Harmless);
+    let mut options = Options::new(url, SecondCopy::Harmless);
     options.limits.deadline = relay.publish.deadline;
     options.allowed = INTERNAL.iter().filter_map(|network| network.parse().ok()).collect();
     set_concurrency(checker, &format!("{section}.concurrency"), consumer.concurrency, &mut options);
@@ -154,7 +154,7 @@ fn read_duplicates(
     section: &str,
     raw: &Keys,
     deadline: Duration,
-) -> Option<Duplicates> {
+) -> Option<SecondCopy> {
     let key = format!("{section}.duplicates");
     let hours_key = format!("{section}.key_hours");
     let example = "how the provider treats a duplicate request: \"recognised\" (deduplicated by idempotency key), \
@@ -163,8 +163,8 @@ fn read_duplicates(
     // "recognised" has no value yet, because it needs the duration from `key_hours`.
     let words = [
         ("recognised", None),
-        ("harmful", Some(Duplicates::Harmful)),
-        ("harmless", Some(Duplicates::Harmless)),
+        ("harmful", Some(SecondCopy::Harmful)),
+        ("harmless", Some(SecondCopy::Harmless)),
     ];
 
     let why = match (checker.choice(&key, &word, &words)?, raw.key_hours) {
@@ -176,7 +176,7 @@ fn read_duplicates(
                 .into()
         }
         (None, Some(hours)) => match Duration::try_from_secs_f64(hours * 3600.0) {
-            Ok(kept) if kept > deadline => return Some(Duplicates::Recognised(kept)),
+            Ok(kept) if kept > deadline => return Some(SecondCopy::Recognised(kept)),
             _ => format!(
                 "{hours} is not a duration longer than the request deadline: write how many hours the \
                  provider keeps idempotency keys, or set duplicates = \"harmful\""

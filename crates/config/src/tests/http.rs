@@ -72,7 +72,7 @@ fn credentials_change_without_a_restart_and_are_never_shown() {
 fn a_deadline_beyond_the_drain_is_reported_until_the_drain_is_raised() {
     let options = consign::effects::Options::new(
         "https://pay.example".parse().unwrap(),
-        consign::effects::Duplicates::Harmful,
+        consign::effects::SecondCopy::Harmful,
     );
     let name = consign_core::route::DestinationName::new("pay");
     let finding = |drain| {

@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex};
 
 use consign::consumer::DuplicateFilter;
-use consign::effects::{AnswerRule, Condition, Duplicates, Meaning, Options, Verdict};
+use consign::effects::{AnswerRule, Condition, Meaning, Options, SecondCopy, Verdict};
 use consign::service::StartError;
 use consign::{Consign, NewEvent, Running};
 use consign_core::filter::Hint;
@@ -27,7 +27,7 @@ async fn append(pool: &SqlitePool, service: &Running<Sqlite>, event: NewEvent) {
 async fn start_stub(folder: &tempfile::TempDir) -> (Stub, Options) {
     let stub = Stub::start(0, &folder.path().join("ledger.db")).await.unwrap();
     let url = format!("http://{}/refunds", stub.address);
-    let mut options = Options::new(url.parse().unwrap(), Duplicates::Harmful);
+    let mut options = Options::new(url.parse().unwrap(), SecondCopy::Harmful);
     options.allowed = vec!["127.0.0.1".parse().unwrap()];
     (stub, options)
 }

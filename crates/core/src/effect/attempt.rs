@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{
-    Conversation, Duplicates, Fingerprint, InDoubtCall, InDoubtLog, OutgoingCall, Past, Reply, Terms,
+    Conversation, Fingerprint, InDoubtCall, InDoubtLog, OutgoingCall, Past, Reply, SecondCopy, Terms,
 };
 use crate::answer::{Answer, Ending, Verdict};
 use crate::event::Event;
@@ -67,7 +67,7 @@ impl Attempt {
             reference: None,
         };
         // The fingerprint detects an event id that was used before for a different request.
-        let mut request = Fingerprint::new(&self.event, self.terms.duplicates == Duplicates::Harmless);
+        let mut request = Fingerprint::new(&self.event, self.terms.duplicates == SecondCopy::Harmless);
         request.is_push |= provider.is_handler();
         let by = if request.is_push { Answerer::Handler } else { Answerer::Provider };
         let (key, past) = record_start(log, &call, &request).await?;
@@ -171,7 +171,7 @@ impl Attempt {
     fn answer_record(&self, key: String, answer: Answer) -> Ending {
         let event = Arc::clone(&self.event);
         let destination = self.destination.clone();
-        let harmless = self.terms.duplicates == Duplicates::Harmless;
+        let harmless = self.terms.duplicates == SecondCopy::Harmless;
         Ending { event, destination, key, answer, conclusive: false, harmless }
     }
 }

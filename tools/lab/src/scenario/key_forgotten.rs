@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign::effects::Duplicates;
+use consign::effects::SecondCopy;
 
 use crate::process::Process;
 use crate::record::{Action, Actor};
@@ -24,5 +24,5 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
     let payment = Payment::at(process, "/refunds", &["hang-up", "forget"]).await?;
     payment.commit_request().await?;
-    payment.relay(payment.options(Duplicates::Recognised(KEPT))).await
+    payment.relay(payment.options(SecondCopy::Recognised(KEPT))).await
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign::effects::{Condition, Lookup, Duplicates};
+use consign::effects::{Condition, Lookup, SecondCopy};
 use consign_core::json::Json;
 
 use crate::process::Process;
@@ -29,7 +29,7 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
     let payment = Payment::at(process, "/messages", &["slow"]).await?;
     payment.commit_request().await?;
-    let mut options = payment.options(Duplicates::Harmful);
+    let mut options = payment.options(SecondCopy::Harmful);
     let found = Condition { statuses: vec![200..=200], values: Vec::new() };
     options.lookup = Some(Lookup {
         url: format!("http://{}/charges?key={{key}}", payment.stub.address)

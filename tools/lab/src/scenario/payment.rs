@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign::NewEvent;
-use consign::effects::{Duplicates, Options};
+use consign::effects::{Options, SecondCopy};
 use consign_broker::http::Provider;
 use consign_core::route::DestinationName;
 use consign_stub::{Stub, send};
@@ -16,7 +16,7 @@ use crate::process::{Paid, Process, insert_order};
 use crate::record::{Action, Actor};
 use crate::shop;
 
-pub const KEYS_FOR_A_DAY: Duplicates = Duplicates::Recognised(Duration::from_hours(24));
+pub const KEYS_FOR_A_DAY: SecondCopy = SecondCopy::Recognised(Duration::from_hours(24));
 
 /// A scenario's order, and a stub provider that misbehaves for it.
 pub struct Payment<'l> {
@@ -75,7 +75,7 @@ impl<'l> Payment<'l> {
         Ok(())
     }
 
-    pub fn options(&self, duplicates: Duplicates) -> Options {
+    pub fn options(&self, duplicates: SecondCopy) -> Options {
         let mut options = Options::new(
             format!("http://{}{}", self.stub.address, self.path).parse().expect("the stub URL is valid"),
             duplicates,

@@ -1,6 +1,6 @@
 //! A provider without idempotency keys charges and closes the connection, which looks like an idle timeout.
 
-use consign::effects::Duplicates;
+use consign::effects::SecondCopy;
 
 use crate::process::Process;
 use crate::scenario::payment::Payment;
@@ -17,5 +17,5 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
     let payment = Payment::at(process, "/messages", &["hang-up"]).await?;
     payment.commit_request().await?;
-    payment.relay(payment.options(Duplicates::Harmful)).await
+    payment.relay(payment.options(SecondCopy::Harmful)).await
 }

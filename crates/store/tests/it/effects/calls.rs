@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use consign_core::effect::{
-    Answer, Attempt, Conversation, Duplicates, LearntBy, Reply, Terms, Verdict, key_of,
+    Answer, Attempt, Conversation, LearntBy, Reply, SecondCopy, Terms, Verdict, key_of,
 };
 use consign_core::event::EventId;
 use consign_core::lease::{ClaimRequest, Pending, PublishLimits};
@@ -22,7 +22,7 @@ use consign_testkit::waiting::wait_for;
 use super::HOUR;
 use crate::site::Site;
 
-pub const RECOGNISED: Duplicates = Duplicates::Recognised(Duration::from_hours(24));
+pub const RECOGNISED: SecondCopy = SecondCopy::Recognised(Duration::from_hours(24));
 pub const NO_ANSWER: Reply = Reply::Open(Outcome::Unknown(UnknownReason::ConfirmTimedOut));
 
 pub fn confirmation(reference: &str) -> Answer {
@@ -94,7 +94,7 @@ impl Called {
 }
 
 /// Claims the due event, runs one attempt, and settles a confirmation.
-pub async fn call(outbox: &Outbox, duplicates: Duplicates, reply: Reply) -> Called {
+pub async fn call(outbox: &Outbox, duplicates: SecondCopy, reply: Reply) -> Called {
     let (attempt, pending) = claim(outbox, duplicates).await;
     let mut provider = Scripted { reply, key: None };
     let outcome = attempt.run(&mut provider, &outbox.doubts()).await;
@@ -103,7 +103,7 @@ pub async fn call(outbox: &Outbox, duplicates: Duplicates, reply: Reply) -> Call
 }
 
 /// Claims the due event.
-pub async fn claim(outbox: &Outbox, duplicates: Duplicates) -> (Attempt, Pending) {
+pub async fn claim(outbox: &Outbox, duplicates: SecondCopy) -> (Attempt, Pending) {
     let now = Monotonic::new(HOUR);
     let destination = DestinationName::new("pay");
     let bits = random_bytes();

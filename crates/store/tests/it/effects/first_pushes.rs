@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::effect::Duplicates::Harmless;
+use consign_core::effect::SecondCopy::Harmless;
 use consign_core::effect::{Answer, Attempt, Conversation, Reply, key_of};
 use consign_core::event::{Event, PUSHED_HEADER};
 use consign_core::outcome::Outcome;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::effect::{Answer, Duplicates, Reply};
+use consign_core::effect::{Answer, Reply, SecondCopy};
 use consign_core::json::Json;
 use consign_core::ports::{OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, SweepRequest};
@@ -65,7 +65,7 @@ async fn a_call_is_recorded_whatever_the_response_contains(place: Place) {
             ..confirmation(reference)
         });
 
-        call(&outbox, Duplicates::Harmful, reply).await;
+        call(&outbox, SecondCopy::Harmful, reply).await;
 
         let follow_up = site.lines("SELECT payload FROM outbox_event WHERE event_type = 'Done'").await;
         let follow_up = Json::parse(follow_up[0].as_bytes()).unwrap();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::effect::Duplicates::{Harmful, Harmless};
+use consign_core::effect::SecondCopy::{Harmful, Harmless};
 use consign_core::effect::key_of;
 use consign_core::event::EventId;
 use consign_core::outcome::Outcome;
