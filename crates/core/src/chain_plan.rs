@@ -32,6 +32,9 @@ const FAR_BEHIND_SENDING_DELAY: Duration = Duration::from_secs(1);
 pub const WOKEN_DELAY: Duration = Duration::from_hours(1);
 /// The rows by which a plan may exceed a quota, in case some of them are locked.
 const QUOTA_SLACK: usize = 8;
+/// The rows that are read of a *scattered* chain, whose head is not in a full page that has later rows of it. One INSERT
+/// gives many rows the same due time, and their ids then decide their places in the page.
+const SCATTERED_ROWS: usize = 7;
 
 /// A NEW row, as read by an ordered claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -164,7 +167,9 @@ pub fn chains_wanted(page: &[Waiting], limits: Limits<'_>) -> Vec<(String, u32)>
         // Read one extra row, because the head may not be in the page. Nor are the followers of a woken head.
         let first = group.due[0];
         let hidden = if first.was_postponed { share.min(limits.chain_rows(first)) } else { 0 };
-        let length = (group.due.len().max(hidden) + 1).min(limits.rows);
+        let is_scattered = page.len() >= limits.page && !group.has_head();
+        let scattered = if is_scattered { SCATTERED_ROWS.min(limits.chain_rows(first)) } else { 0 };
+        let length = (group.due.len().max(hidden).max(scattered) + 1).min(limits.rows);
         (!group.is_only_head() || hidden > 1)
             .then(|| (group.head.to_owned(), u32::try_from(length).unwrap_or(u32::MAX)))
     };
@@ -181,9 +186,13 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
     // For each aggregate, find the chain that can be claimed, and set the blocked rows aside.
     let mut claimable: Vec<Vec<&Waiting>> = Vec::new();
     let mut behind_sending = Vec::new();
+    // A scattered chain reserves room for all its rows. If only the heads were claimed, their followers would stay at the
+    // front of the index, and each would have to be postponed and woken.
+    let is_page_full = page.len() >= limits.page;
+    let mut reserved = 0;
     for group in group_by_aggregate(page) {
         if group.has_sending_row() {
-            behind_sending.extend(group.due);
+            behind_sending.extend(&group.due);
             continue;
         }
 
@@ -210,8 +219,11 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
 
         let chain = limits.end_at_unconfirmed_type(end_at_failure(isolate_suspect(&earliest[..ready])));
         match chain.first() {
+            Some(_) if reserved >= limits.rows && reserved > claimable.len() => {}
             Some(first) if !(first.suspect && leaves_suspects) && check.admits(first.lane.as_ref()) => {
-                claimable.push(chain[..chain.len().min(limits.chain_rows(first))].to_vec());
+                let length = chain.len().min(limits.chain_rows(first));
+                reserved += if is_page_full && !group.has_head() { length } else { 1 };
+                claimable.push(chain[..length].to_vec());
             }
             // The followers of a row without a quota wait like those of a running one.
             Some(first) if ready == earliest.len() => {
@@ -225,7 +237,6 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
     let rows = interleave(&claimable, limits.rows, &mut check);
     let sizes: Vec<(u64, bool)> = rows.iter().map(|row| (row.payload_bytes, row.suspect)).collect();
     let fitting = cut(&sizes, limits.bytes);
-    let is_page_full = page.len() >= limits.page;
 
     // Postpone rows behind a SENDING row only if they crowd claimable rows out of the page. A call can take minutes, but a broker
     // usually confirms at once. Postponing a backlog that moves would only add a write to each row.
@@ -283,6 +294,10 @@ impl AggregateRows<'_> {
     /// Returns whether the group is just the head, and no other row can precede that. Its chain then need not be read.
     fn is_only_head(&self) -> bool {
         self.due.len() == 1 && self.due[0].id == self.head && !self.due[0].schedule.is_delayed()
+    }
+
+    fn has_head(&self) -> bool {
+        self.due.iter().any(|row| row.id == self.head)
     }
 
     fn has_sending_row(&self) -> bool {

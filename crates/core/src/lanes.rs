@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::event::Event;
+use crate::push_types::TypeSelection;
 use crate::route::{DestinationName, RouteTable};
 
 /// A row's lane as a table shows it. `@lane_of` in `claim_macros.sql` builds the same text: `f` for a first call or `r`
@@ -84,6 +85,15 @@ pub struct Quotas {
     pub chain_rows: usize,
 }
 
+/// A number of first attempts that is within all quotas, however they are spread over the lanes.
+#[derive(Debug, PartialEq, Eq)]
+pub struct UncheckedRows {
+    /// The most rows.
+    pub rows: usize,
+    /// The lanes for which that holds; `None` for all.
+    pub only: Option<Vec<Lane>>,
+}
+
 impl Quotas {
     /// Returns whether the query may leave out due rows.
     pub const fn is_filtered(&self) -> bool {
@@ -101,6 +111,33 @@ impl Quotas {
             self.except.binary_search(lane).is_err()
         } else {
             self.newest.contains(lane)
+        }
+    }
+
+    /// Returns the first attempts that a claim may take without a [`QuotaCheck`].
+    pub fn unchecked(&self) -> UncheckedRows {
+        let mut rows = usize::MAX;
+        let mut rows_of_unknown_type = usize::MAX;
+        let mut lanes = Vec::new();
+        for (name, quota) in &self.destinations {
+            let takes_all = *self.routes.selection(name) == TypeSelection::All;
+            rows = rows.min(quota.total);
+            rows_of_unknown_type = rows_of_unknown_type.min(if takes_all { quota.unknown } else { 0 });
+            for (event_type, &[first_calls, _]) in &quota.types {
+                if first_calls == 0 {
+                    rows_of_unknown_type = 0;
+                    continue;
+                }
+                rows = rows.min(first_calls);
+                let is_routed = self.routes.destination_of(None, event_type) == Some(name);
+                lanes.push(Lane::new(Some(name.as_str()), event_type, false));
+                lanes.extend(is_routed.then(|| Lane::new(None, event_type, false)));
+            }
+        }
+
+        match rows_of_unknown_type {
+            0 => UncheckedRows { rows, only: Some(lanes) },
+            unknown => UncheckedRows { rows: rows.min(unknown), only: None },
         }
     }
 

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
@@ -64,6 +65,29 @@ pub struct Claimed {
     pub other_steps: usize,
     /// The lanes of the due rows that the request's quotas did not admit.
     pub left: BTreeSet<Lane>,
+    /// What an ordered claim has seen behind the events that are in flight.
+    pub followers: Followers,
+    /// Set if no row becomes due for this long without a wake-up, so that the relay need not poll.
+    pub quiet_for: Option<Duration>,
+}
+
+/// Whether due rows wait in the table for an earlier event of their aggregate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Followers {
+    /// The claim has not seen all due rows.
+    #[default]
+    Unknown,
+    /// The claim has left due rows, which the end of a chain may free.
+    Waiting,
+    /// No due row waits for this relay.
+    Absent,
+}
+
+impl Followers {
+    /// Judges a claim that has seen all due rows, and has left this many in the table.
+    pub const fn of_rows_left(rows: usize) -> Self {
+        if rows > 0 { Self::Waiting } else { Self::Absent }
+    }
 }
 
 impl Claimed {

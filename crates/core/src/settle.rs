@@ -188,6 +188,11 @@ impl Settlement {
         self.lease.state == LeaseState::Claimed && self.tries.age.saturating_add(held) < age
     }
 
+    /// Returns whether losing this result costs only a harmless duplicate.
+    pub(crate) fn is_repeatable(&self) -> bool {
+        self.ending().is_none_or(|ending| ending.harmless && ending.answer.follow_up.is_none())
+    }
+
     pub(crate) fn tries(&self) -> RowTries {
         self.tries
     }

@@ -385,3 +385,24 @@ fn the_followers_of_a_message_are_postponed_once_and_only_if_it_is_slow() {
 
     assert_eq!(deferred(&plan), [(rounded(micros(WOKEN_DELAY)), vec!["b2"])]);
 }
+
+#[test]
+fn scattered_chains_are_claimed_whole_so_that_their_rows_leave_the_page() {
+    let limits = Limits::new(6, 1 << 20);
+    let row = |aggregate: usize, step: usize| Waiting {
+        id: format!("{aggregate}-{step}"),
+        head: format!("{aggregate}-0"),
+        ..Waiting::default()
+    };
+    let page: Vec<_> = (0..limits.page).map(|aggregate| row(aggregate, 2)).collect();
+    let read = |(aggregate, (head, length)): (usize, (String, u32))| {
+        (head, (0..3).take(length as usize).map(|step| row(aggregate, step)).collect())
+    };
+    let chains = chains_wanted(&page, limits).into_iter().enumerate().map(read).collect();
+
+    let plan = plan(&page, &chains, limits);
+
+    let ids: Vec<_> = plan.rows.iter().map(|row| row.id.as_str()).collect();
+    assert_eq!(ids, ["0-0", "1-0", "0-1", "1-1", "0-2", "1-2"]);
+    assert!(plan.more && plan.deferred.is_empty());
+}

@@ -9,6 +9,9 @@ use super::path::sizing::{AUTOMATIC_BATCH_ROWS, AUTOMATIC_HELD_ROWS, Sizes};
 
 /// Shorter intervals gain little latency under a steady load, and cost the database much more.
 const DEFAULT_POLL_MIN: Duration = Duration::from_millis(25);
+const DEFAULT_POLL_MAX: Duration = Duration::from_millis(90);
+/// The interval between the polls of a relay that the database wakes. They find what plain SQL has changed.
+const SLEEP_MAX: Duration = Duration::from_secs(3);
 
 /// The settings of one relay. Each has a key in the config file.
 #[derive(Clone, Debug)]
@@ -59,8 +62,8 @@ pub enum Order {
     /// No event waits for the confirmation of an earlier one. Competing relays then keep no order, and a leader that of its reads.
     #[default]
     Pipelined,
-    /// Each event is published only after the previous event of its aggregate is SENT. The store must claim
-    /// in this order too.
+    /// Each event is published only after the previous event of its aggregate has been delivered. The store must
+    /// claim in this order too.
     PerAggregate {
         /// How a DEAD event affects the later events of its aggregate.
         dead: DeadHead,
@@ -89,7 +92,7 @@ impl Default for RelaySettings {
             lease: Duration::from_secs(30),
             publish: PublishLimits { deadline: Duration::from_secs(15), margin: Duration::from_secs(5) },
             poll_min: DEFAULT_POLL_MIN,
-            poll_max: Duration::from_millis(90),
+            poll_max: DEFAULT_POLL_MAX,
             settle_linger: Duration::from_millis(250),
             sweep_every: Duration::from_secs(2),
             sweep_rows: 500,
@@ -114,6 +117,12 @@ impl RelaySettings {
 
     pub(crate) fn bounded_poll(&self, interval: Duration) -> Duration {
         interval.min(self.poll_max).max(self.shortest_poll())
+    }
+
+    /// Returns how long a relay sleeps if it is woken for every row that becomes due within `quiet_for`.
+    pub(crate) fn bounded_sleep(&self, quiet_for: Duration) -> Duration {
+        let longest = if self.poll_max == DEFAULT_POLL_MAX { SLEEP_MAX } else { self.poll_max };
+        quiet_for.min(longest).max(self.shortest_poll())
     }
 
     /// Returns `poll_min`, except that its default yields to a shorter `poll_max`.

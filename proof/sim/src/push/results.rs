@@ -6,6 +6,7 @@ use crate::options::Faults;
 use crate::require;
 use crate::store::Row;
 
+use super::endpoint::Marker;
 use super::response::Response;
 use super::run::{Run, Step};
 use super::scenario::{BUSY_PERIOD, FAULTY_TYPE, Payload, PlannedEvent, QUICK, Scenario, Symptom, TIMEOUT};
@@ -53,9 +54,12 @@ impl Run<'_> {
         }
     }
 
-    /// Checks I13 and P2 before a push.
+    /// Checks I13 and P2 before a push. In the default mode, it is enough that the handler has applied the earlier events.
     pub(super) fn check_row_is_ready(&mut self, row: usize) {
-        let is_open = |earlier: &&Row| !self.store.passed(earlier);
+        let is_applied = |earlier: &Row| self.events[earlier.number].marker == Marker::Committed;
+        let is_open = |earlier: &&Row| {
+            !(self.store.passed(earlier) || self.scenario.has_default_order() && is_applied(earlier))
+        };
         if let Some(earlier) = self.store.before(row).find(is_open) {
             let what = format!("pushed before event {} of its aggregate was SENT", earlier.number);
             self.log.violate("I13", Some(row), what);

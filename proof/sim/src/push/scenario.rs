@@ -158,7 +158,12 @@ impl Scenario {
         if self.attempts_max.is_some() {
             routes.limit_push_attempts(CONSUMER, name);
         }
-        routes
+        if self.has_default_order() { routes.with_separate_orders(Vec::new()) } else { routes }
+    }
+
+    /// Returns whether the relays are in ordered mode although the config states no mode.
+    pub fn has_default_order(&self) -> bool {
+        self.settings.order == Order::PerAggregate { dead: DeadHead::Block } && !self.seed.is_multiple_of(3)
     }
 
     pub fn is_ordered(&self) -> bool {

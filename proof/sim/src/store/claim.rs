@@ -6,7 +6,7 @@ use std::time::Duration;
 use consign_core::event::REPEAT;
 use consign_core::lanes::Lane;
 use consign_core::lease::{ClaimRequest, Renewal};
-use consign_core::ports::Claimed;
+use consign_core::ports::{Claimed, Followers};
 use consign_core::relay::{DeadHead, Order};
 use consign_core::settle::{SweepRequest, Swept};
 use consign_core::time::Monotonic;
@@ -43,8 +43,11 @@ impl SimStore {
         let now = self.clock(log.now);
         let token = request.token().bits();
         require!(log, "I5", None, self.tokens.insert(token), "a lease token was used for two claims");
-        if !self.rows.iter().any(|row| self.is_due(row, now)) {
-            return Claimed::default();
+        let due_rows = self.rows.iter().filter(|row| self.is_due(row, now)).count();
+        let reports_followers = self.order != Order::Pipelined && matches!(by, Claimer::Competing);
+        if due_rows == 0 {
+            let followers = if reports_followers { Followers::Absent } else { Followers::Unknown };
+            return Claimed { followers, ..Claimed::default() };
         }
         let plan = match self.order {
             Order::Pipelined => self.plan_freely(log, now, request),
@@ -53,7 +56,15 @@ impl SimStore {
         for &number in &plan.rows {
             self.mark(log, number, (token, request.length), by);
         }
-        self.build_claims(log, request, plan, false)
+
+        let is_filtered = request.quotas.as_ref().is_some_and(|quotas| quotas.is_filtered());
+        let has_seen_all = !(plan.more || is_filtered) && plan.deferred == 0 && plan.left.is_empty();
+        let followers = if reports_followers && has_seen_all {
+            Followers::of_rows_left(due_rows.saturating_sub(plan.rows.len()))
+        } else {
+            Followers::Unknown
+        };
+        Claimed { followers, ..self.build_claims(log, request, plan, false) }
     }
 
     /// Leases the row to a claim, and checks I28: no other relay is the leader.

@@ -1,5 +1,4 @@
-//! Ordered mode: the claimed events of an aggregate form a chain, and each is published after the previous is
-//! SENT.
+//! Ordered mode: the claimed events of an aggregate form a chain, and are published one at a time.
 //!
 //! ```text
 //! claimed A1 A2 A3 B1 ──► A1 and B1 are published; A2 and A3 wait
@@ -10,8 +9,8 @@
 //! The event that is being published is the chain's *head*, and the others are its *followers*. Chains hold only
 //! this relay's rows. The store's claim guarantees that no earlier event is unfinished elsewhere.
 //!
-//! By default, a follower goes as soon as a broker has confirmed its head, so that a busy aggregate does not pay a
-//! transaction for each event. After a crash, the unsettled events are repeated in their order.
+//! By default, a follower goes as soon as a broker or a deduplicating handler has confirmed its head, so that a busy
+//! aggregate does not pay a transaction for each event. After a crash, the unsettled events are repeated in their order.
 //!
 //! The leader of a source table learns of a failure only when the row is settled, and may have read later rows of
 //! the aggregate by then. The aggregate is therefore *stalled*: its rows go back to the table unpublished, until
@@ -23,7 +22,9 @@ use std::time::Duration;
 
 use crate::event::EventId;
 use crate::lease::Claim;
+use crate::ports::Followers;
 use crate::relay::Relay;
+use crate::relay::path::claimer::Missed;
 use crate::relay::settings::{DeadHead, Order};
 use crate::route::{ReceiverId, RouteTable};
 use crate::safeguard::Safeguard;
@@ -132,6 +133,10 @@ impl Chains {
     /// Returns whether an event with an aggregate is being published or settled.
     pub(crate) fn has_heads(&self) -> bool {
         !self.heads.is_empty()
+    }
+
+    pub(crate) fn is_head(&self, settlement: &Settlement) -> bool {
+        self.has_heads() && self.heads.contains_key(&(settlement.id().clone(), settlement.token().bits()))
     }
 
     /// Returns whether a claimed event waits until `settlement` is written.
@@ -274,10 +279,9 @@ impl Chains {
 }
 
 impl<D: RandomSource> Relay<D> {
-    /// Queues the result of a message that a broker has confirmed. Its follower waits for that write only with a stated mode,
-    /// or for a source table.
-    pub(crate) fn push_confirmed_message(&mut self, now: Monotonic, mut sent: Settlement) {
-        sent.is_confirmed_message = true;
+    /// Queues the result of a confirmed event that is safe to repeat. Its follower waits for that write only with a stated
+    /// mode, or for a source table.
+    pub(crate) fn push_repeatable(&mut self, now: Monotonic, sent: Settlement) {
         let goes_on = self.routes.has_separate_orders() && self.chains.has_follower(&sent);
         let follower = if goes_on { self.chains.next(&sent) } else { None };
         self.push_settlement(now, sent);
@@ -299,16 +303,22 @@ impl<D: RandomSource> Relay<D> {
     fn record_chain_end(&mut self, now: Monotonic, last: &Settlement) {
         // The claims for HTTP destinations have their own pace.
         let frees_backlog = last.is_confirmed_message && self.claimer.has_backlog;
-        self.claimer.is_outdated |= frees_backlog && self.claimer.is_running;
+        self.claimer.record_change(if frees_backlog { Missed::ChainEndInBacklog } else { Missed::ChainEnd });
 
-        let may_have_followers = !last.is_younger_than(WATCHED_AGE, now, self.settings.lease)
-            || now < self.chains.reports_all_until
-            || frees_backlog
-            || self.routes.selects_types();
-        if may_have_followers && !Safeguard::WakeFollowers.is_disabled_by_test() {
+        let must_report = frees_backlog || self.may_have_postponed_followers(now, last);
+        if must_report && !Safeguard::WakeFollowers.is_disabled_by_test() {
             self.chains.finished.push(last.id().clone());
             self.wake(now);
+        } else if self.claimer.followers == Followers::Waiting {
+            self.wake(now);
         }
+    }
+
+    /// Returns whether some relay may have postponed rows behind this event, and no longer watches them.
+    pub(crate) fn may_have_postponed_followers(&self, now: Monotonic, head: &Settlement) -> bool {
+        !head.is_younger_than(WATCHED_AGE, now, self.settings.lease)
+            || now < self.chains.reports_all_until
+            || self.routes.selects_types()
     }
 
     /// Releases the rows behind an event that this relay lost, so that they cannot overtake it.

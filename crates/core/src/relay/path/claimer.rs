@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use crate::failure::FailureReason;
 use crate::lease::{Claim, ClaimRequest};
-use crate::ports::{Claimed, StoreError};
+use crate::ports::{Claimed, Followers, StoreError};
 use crate::relay::destination::DestinationState;
 use crate::relay::failures::backoff::Backoff;
 use crate::relay::failures::circuit::Admission;
@@ -35,8 +35,9 @@ const MUTANT_TOKEN: [u8; 16] = [7; 16];
 #[derive(Debug)]
 pub(crate) struct Claimer {
     pub(crate) is_running: bool,
-    /// Whether a chain has ended during the running claim, which may have found its aggregate blocked.
-    pub(crate) is_outdated: bool,
+    /// What has happened during the running claim, which it may not have seen.
+    pub(crate) missed: Missed,
+    pub(crate) followers: Followers,
     /// Whether the last claim left due rows behind.
     pub(crate) has_backlog: bool,
     pub(crate) due: Monotonic,
@@ -47,11 +48,31 @@ pub(crate) struct Claimer {
     pub(crate) limit: ClaimLimit,
 }
 
+/// A change during a claim, in the order of its urgency.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Missed {
+    #[default]
+    Nothing,
+    /// A row may have become due, so the relay does not sleep.
+    WakeUp,
+    /// A chain has ended. The next claim follows at once if this one has found followers.
+    ChainEnd,
+    /// A chain has ended beside a backlog, so the next claim follows at once.
+    ChainEndInBacklog,
+}
+
 impl Claimer {
+    pub(crate) fn record_change(&mut self, change: Missed) {
+        if self.is_running {
+            self.missed = self.missed.max(change);
+        }
+    }
+
     pub(crate) fn new(now: Monotonic, poll: Duration) -> Self {
         Self {
             is_running: false,
-            is_outdated: false,
+            missed: Missed::Nothing,
+            followers: Followers::Unknown,
             has_backlog: false,
             due: now,
             backoff: Backoff::default(),
@@ -169,9 +190,16 @@ impl<D: RandomSource> Relay<D> {
         } else {
             self.settings.shortest_poll()
         };
-        // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
-        let may_find_rows = std::mem::take(&mut self.claimer.is_outdated) || claimed.more && progress > 0;
-        self.claimer.due = if may_find_rows { now } else { now.plus(self.claimer.poll) };
+        self.claimer.followers = claimed.followers;
+        let pause = match (std::mem::take(&mut self.claimer.missed), claimed.quiet_for) {
+            // If rows are due but none were returned, other relays have locked them, and the relay polls.
+            _ if claimed.more && progress > 0 => Duration::ZERO,
+            (Missed::ChainEndInBacklog, _) => Duration::ZERO,
+            (Missed::ChainEnd, _) if claimed.followers == Followers::Waiting => Duration::ZERO,
+            (Missed::Nothing, Some(quiet_for)) => self.settings.bounded_sleep(quiet_for),
+            (Missed::Nothing | Missed::WakeUp | Missed::ChainEnd, _) => self.claimer.poll,
+        };
+        self.claimer.due = now.plus(pause);
         self.record_lanes(now, &claimed);
         if claimed.deferred > 0 {
             self.chains.record_postponement(now);
@@ -271,6 +299,7 @@ impl<D: RandomSource> Relay<D> {
 
     /// Claims at once, unless the database is failing. A missed wake-up only adds latency.
     pub(crate) fn wake(&mut self, now: Monotonic) {
+        self.claimer.record_change(Missed::WakeUp);
         self.claimer.poll = self.settings.shortest_poll();
         if !self.claimer.backoff.is_failing() {
             self.claimer.due = now;

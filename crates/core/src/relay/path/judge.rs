@@ -53,9 +53,12 @@ impl<D: RandomSource> Relay<D> {
         }
 
         self.chains.record_confirmation(&publish.pending.event.event_type);
-        let sent = publish.pending.confirmed(proof);
-        if self.destinations[&publish.route.destination].policy.is_broker() {
-            self.push_confirmed_message(now, sent);
+        let name = &publish.route.destination;
+        let is_push = self.routes.is_push(&publish.pending.event, name);
+        let mut sent = publish.pending.confirmed(proof);
+        sent.is_confirmed_message = self.destinations[name].policy.is_broker();
+        if sent.is_confirmed_message || is_push && sent.is_repeatable() {
+            self.push_repeatable(now, sent);
         } else {
             self.push_settlement(now, sent);
         }

@@ -8,14 +8,14 @@
 //! flight, and is also the end of a backoff. `linger_until` keeps a minimum interval between writes, if no other
 //! work depends on the results.
 //!
-//! In ordered mode, the claimed events of an aggregate form a *chain* (`chains.rs`). Each waits until the result of
-//! the one before it is written. If that result is lost, the chain is *cut*: its other rows are released.
+//! In ordered mode, the claimed events of an aggregate form a *chain*. `chains.rs` says when one waits until the result
+//! of the one before it is written. If that result is lost, the chain is *cut*: its other rows are released.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::event::EventId;
-use crate::ports::StoreError;
+use crate::ports::{Followers, StoreError};
 use crate::relay::failures::backoff::Backoff;
 use crate::relay::failures::stagger::Stagger;
 use crate::relay::log_limiter::LogLimiter;
@@ -121,7 +121,8 @@ impl<D: RandomSource> Relay<D> {
         // chain or the follow-up of an HTTP call, or it ends the doubt about a call that must not be repeated.
         let may_linger = matches!(settlement.to(), Transition::Sent(_))
             && !self.chains.has_follower(&settlement)
-            && settlement.ending().is_none_or(|ending| ending.harmless && ending.answer.follow_up.is_none());
+            && !(self.chains.is_head(&settlement) && self.may_have_postponed_followers(now, &settlement))
+            && settlement.is_repeatable();
         let latest =
             if may_linger { settlement.lease_ends().minus(self.settings.publish.margin) } else { now };
         self.settler.linger_until = self.settler.linger_until.min(latest);
@@ -147,7 +148,8 @@ impl<D: RandomSource> Relay<D> {
             self.claimer.has_backlog || !has_room
         };
         // The next event of an aggregate may still be in the table.
-        let would_delay_rows = would_delay_claim || self.chains.has_heads();
+        let would_delay_rows =
+            would_delay_claim || self.chains.has_heads() && self.claimer.followers != Followers::Absent;
         // A suspected poison message is published only once all other rows are settled.
         let would_delay_work = would_delay_rows && !self.has_queued_calls()
             || self.suspect.waiting.is_some()

@@ -2,14 +2,14 @@
 
 use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
 use consign_core::outcome::{Outcome, Proof};
-use consign_core::ports::{Claimed, StoreError};
+use consign_core::ports::{Claimed, Followers, StoreError};
 use consign_core::relay::{DeadHead, Input, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits};
 use consign_core::settle::{Settled, Transition};
 
 use crate::harness::{
-    Harness, Row, confirmed, down, millis, refused, rejected, routes, row, rows, seconds, unroutable,
+    Harness, Row, confirmed, down, millis, refused, rejected, routes, row, rows, rule, seconds, unroutable,
 };
 
 fn ordered(dead: DeadHead) -> Harness {
@@ -370,4 +370,74 @@ fn a_result_does_not_linger_beside_queued_calls_if_the_next_event_of_its_aggrega
     harness.settled(Settled::Applied);
 
     assert!(succeed(&mut harness, "y1") <= millis(10));
+}
+
+/// Answers the next claim as a store that has seen all due rows.
+fn claim_all(harness: &mut Harness, rows: impl IntoIterator<Item = Row>, followers: Followers) {
+    let request = harness.claim_request();
+    let claims = rows.into_iter().map(|row| row.claim(&request)).collect();
+    harness.feed(Input::Claimed(Claimed { claims, followers, ..Claimed::default() }));
+}
+
+#[test]
+fn a_result_lingers_until_a_claim_sees_a_follower_which_is_then_claimed_at_once() {
+    let mut harness = with_separate_orders();
+    harness.publish(order("w", 1), confirmed());
+    harness.settled(Settled::Applied);
+    claim_all(&mut harness, [order("x", 1)], Followers::Absent);
+    harness.complete("x1", confirmed());
+    claim_all(&mut harness, [], Followers::Absent);
+    assert!(harness.settles.is_empty());
+
+    claim_all(&mut harness, [], Followers::Waiting);
+
+    assert_eq!(harness.wait_for_settle(), millis(0));
+    harness.settled(Settled::Applied);
+    assert_eq!(harness.wait_for_claim(), millis(0));
+}
+
+#[test]
+fn a_relay_sleeps_until_the_next_due_time_unless_its_polls_are_configured_or_it_was_woken() {
+    let pause = |poll_max, quiet_for, is_woken| {
+        let defaults = RelaySettings::ordered(DeadHead::Block);
+        let poll_max = Option::unwrap_or(poll_max, defaults.poll_max);
+        let mut harness = Harness::new(RelaySettings { poll_max, ..defaults }, &["a"]);
+        harness.claim_request();
+        if is_woken {
+            harness.feed(Input::Wakeup);
+        }
+        harness.feed(Input::Claimed(Claimed { quiet_for: Some(quiet_for), ..Claimed::default() }));
+        harness.wait_for_claim()
+    };
+
+    assert_eq!(pause(None, seconds(60), false), seconds(3));
+    assert_eq!(pause(None, millis(700), false), millis(700));
+    assert_eq!(pause(Some(millis(200)), seconds(60), false), millis(200));
+    assert_eq!(pause(None, seconds(60), true), millis(50));
+}
+
+#[test]
+fn by_default_the_next_push_follows_the_answer_of_a_handler_that_deduplicates() {
+    for (harmless, in_flight) in [(true, vec!["x2"]), (false, vec![])] {
+        let name = DestinationName::new("a");
+        let routes = routes(&["a"])
+            .with_push_rule(rule("*", "a", "key"))
+            .with_limits(name.clone(), Limits { window: 2, deadline: seconds(10) })
+            .with_separate_orders(Vec::new());
+        let mut harness = Harness::with_routes(RelaySettings::ordered(DeadHead::Block), &routes);
+        harness.claimed([order("x", 1), order("x", 2)]);
+
+        let call = harness.take_in_flight("x1");
+        let ending = Ending {
+            event: call.publish.event,
+            destination: name,
+            key: String::new(),
+            answer: Answer::bare(Verdict::Confirmed, LearntBy::Answer),
+            conclusive: true,
+            harmless,
+        };
+        harness.feed(Input::Outcome(call.id, Outcome::Confirmed(Proof::Answered(ending.into()))));
+
+        assert_eq!(harness.in_flight_ids(), in_flight);
+    }
 }
