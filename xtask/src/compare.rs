@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use rustix::io::{FdFlags, fcntl_setfd};
 
 use crate::services::host;
-use crate::services::site::{FLUSH, Site, WAL_LEVEL};
+use crate::services::site::{FLUSH, PREPARED_MAX, Site, WAL_LEVEL};
 use crate::test::succeeds;
 use crate::{dist, workspace};
 
@@ -38,6 +38,7 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
             .arg(format!("-Dcompare.xtask={}", workspace::runner().display()));
         java.args(["-cp", &class_path, "compare.Main"]).args(words);
         java.envs(site.for_comparison().variables()).env_remove(FLUSH).env(WAL_LEVEL, "logical");
+        java.env(PREPARED_MAX, "0");
         java
     };
     let mut command = harness(&[]);

@@ -328,7 +328,8 @@ sections! {
         /// `poll_max_milliseconds` if that is shorter.
         pub poll_min_milliseconds: Option<u64>,
         /// The longest delay between [polls](../operations/performance.md#polling) while the outbox is idle.
-        /// Default: 90, or `poll_min_milliseconds` if that is longer. Unless you set it, ten or more outboxes
+        /// Default: 90, or `poll_min_milliseconds` if that is longer. Unless you set it, a relay on PostgreSQL
+        /// [sleeps until it is woken](../guides/postgres.md#wake-ups), and ten or more outboxes
         /// are [polled together](../operations/scale-out.md#idle-outboxes).
         pub poll_max_milliseconds: Option<u64>,
         /// How long the relay [collects successes](../operations/performance.md#polling) after it has

@@ -15,6 +15,9 @@ pub struct Sharing {
     pub held_bytes: Option<usize>,
     /// Set if one shared task polls the idle outboxes. Each relay then uses this longer interval as its `poll_max`.
     pub own_poll_max: Option<Duration>,
+    /// Whether a relay may keep a connection on which its outbox's trigger wakes it. With several outboxes, that would be
+    /// too many connections, and a `listen_channel` has one already.
+    pub may_sleep: bool,
 }
 
 impl Sharing {
@@ -29,6 +32,7 @@ impl Sharing {
             names_outboxes: config.has_each || outboxes > 1,
             held_bytes: needs_bound.then_some(HELD_BYTES),
             own_poll_max: polls_together.then_some(Duration::from_secs(30)),
+            may_sleep: outboxes == 1 && config.relay.listen_channel.is_none(),
         }
     }
 }

@@ -31,7 +31,7 @@ use futures_util::future::BoxFuture;
 
 use crate::driver::catalog::Catalog;
 use crate::driver::checks::Checks;
-use crate::driver::database::Purpose;
+use crate::driver::database::{Purpose, Reading};
 use crate::driver::dialect::Dialect;
 use crate::driver::handlers::Handlers;
 use crate::driver::migration::Migrations;
@@ -40,6 +40,7 @@ use crate::driver::server_pool::{LoginKey, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::ErasedWork;
 use crate::driver::value::Bind;
+use crate::table::mapping::Identifier;
 
 pub mod catalog;
 pub(crate) mod cell;
@@ -169,7 +170,7 @@ pub(crate) trait Driver: Send + Sync {
     fn transact(&self, purpose: Purpose, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>>;
 
     /// Runs read-only queries. They never wait for a writer, and a failed query does not affect the next.
-    fn read(&self, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>>;
+    fn read(&self, reading: Reading, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>>;
 
     /// Begins a multi-step transaction, and returns whether its guard savepoint is already set.
     fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>>;
@@ -194,6 +195,17 @@ pub(crate) trait Driver: Send + Sync {
 
     /// Implements [`database::keep_handler_connection`]. Does nothing if the database has no server.
     fn keep_handler_connection(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+
+    /// Returns whether the latest connection has a server session to itself, so that [`Purpose::OneStatement`] needs no
+    /// transaction.
+    fn has_own_sessions(&self) -> bool {
+        false
+    }
+
+    /// Wakes `relay` for the changes of an outbox, for as long as the future runs. Ends at once if the database cannot.
+    fn follow_changes<'a>(&'a self, _outbox: &'a Identifier, _relay: &'a dyn Sleeper) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 
@@ -225,6 +237,18 @@ pub(crate) trait Driver: Send + Sync {
     fn exposure(&self) -> Option<Finding> {
         None
     }
+}
+
+/// A relay that the database can wake.
+#[cfg_attr(not(feature = "postgres"), allow(dead_code))]
+pub(crate) trait Sleeper: Sync {
+    fn wake(&self);
+
+    /// Says whether, from now on, a wake-up follows each commit that inserts a row or sets a due time.
+    fn set_is_notified(&self, is_notified: bool);
+
+    /// Returns whether the relay's last claim has found no due row.
+    fn is_idle(&self) -> bool;
 }
 
 /// Everything that a driver does on one connection.

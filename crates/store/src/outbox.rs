@@ -98,6 +98,8 @@ struct OutboxState {
     bookmark: Arc<Bookmark>,
     /// The number of consecutive claims that returned no row, or [`IDLE`].
     empty_claims: AtomicU8,
+    /// Whether the database wakes the relay for each commit that makes a row due.
+    is_notified: AtomicBool,
     /// Whether a query that watches many outboxes has found this one without work; see `outbox/relay/idle.rs`.
     activity: idle::Activity,
     /// Set after a claim's schema error, and cleared by `look_again`. Meanwhile, claims fetch payloads in a
@@ -180,6 +182,7 @@ impl<D: Backend> Outbox<D> {
             prepared: Cached::default(),
             bookmark: Arc::default(),
             empty_claims: AtomicU8::new(0),
+            is_notified: AtomicBool::new(false),
             activity: idle::Activity::default(),
             reads_payloads_separately: AtomicBool::new(false),
             payload_bytes_max: AtomicU64::new(u64::MAX),

@@ -303,6 +303,10 @@ impl SelectedTables {
                 source::check_distinct(session, &source.table, mapping.table()).await?;
             }
             statements.extend(self.missing_outbox(session, mapping).await?);
+            // The relay of a source table always polls.
+            if !self.has_source_table {
+                statements.extend(missing_wake_trigger(session, mapping).await?);
+            }
             let attempt = (ATTEMPT_ADDED.as_slice(), CREATE_CONSIGN_ATTEMPT, EXTEND_CONSIGN_ATTEMPT);
             statements.extend(create_or_extend(session, "consign_attempt", attempt).await?);
 
@@ -504,6 +508,20 @@ impl SelectedTables {
 
         Ok(vec![render(session.dialect(), EXTEND_OUTBOX_EVENT, &names, &present)])
     }
+}
+
+/// Returns the statement that adds the trigger which wakes a relay, if the outbox is new or can get it.
+async fn missing_wake_trigger(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+) -> Result<Option<String>, UnitError> {
+    let Some(statement) = migration::wake_trigger_statement(session.dialect(), mapping.names()) else {
+        return Ok(None);
+    };
+    let table = mapping.table();
+    let is_missing =
+        !catalog::exists(session, table).await? || migration::lacks_wake_trigger(session, table).await?;
+    Ok(is_missing.then_some(statement))
 }
 
 /// Derives index names from the table name, where index names must be unique within the database.

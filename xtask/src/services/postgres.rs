@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use super::catalog::Service;
 use super::process::until;
 use super::program::{self, Program};
-use super::site::{Site, WAL_LEVEL};
+use super::site::{PREPARED_MAX, Site, WAL_LEVEL};
 
 /// The folder of the programs, inside the unpacked package.
 pub const BIN: &str = "usr/lib/postgresql/17/bin";
@@ -67,7 +67,8 @@ pub fn server(site: &Site, service: Service, program: &Program) -> Result<Comman
     command.args(["--unix-socket-directories=", "--jit=off", "--wal-keep-size=256MB"]);
     command.args(["--shared-buffers=512MB", "--max-connections=500", "--timezone=UTC"]);
     command.args(std::env::var(WAL_LEVEL).map(|level| format!("--wal-level={level}")));
-    command.arg("--max-prepared-transactions=16");
+    let prepared_max = std::env::var(PREPARED_MAX).unwrap_or_else(|_| "16".into());
+    command.arg(format!("--max-prepared-transactions={prepared_max}"));
     if service.tls_port(site.port_base).is_some() {
         command.args(["--ssl=on", &format!("--ssl-cert-file={}/server.pem", tls.display())]);
         command.arg(format!("--ssl-key-file={}/server.key", tls.display()));

@@ -19,6 +19,8 @@ use crate::workspace;
 pub const FLUSH: &str = "CONSIGN_SERVICES_FLUSH";
 /// Set this variable to `logical` to let PostgreSQL feed Debezium.
 pub const WAL_LEVEL: &str = "CONSIGN_SERVICES_WAL_LEVEL";
+/// Replaces PostgreSQL's limit of 16 prepared transactions. A relay sleeps only with 0, the server's own default.
+pub const PREPARED_MAX: &str = "CONSIGN_SERVICES_PREPARED_MAX";
 const PORT_BASE: u16 = 23000;
 /// The size of the port range that `catalog.rs` uses. Each further set of servers has a range of this size.
 const PORT_SPAN: u16 = 500;

@@ -6,11 +6,12 @@ use crate::services::catalog::Service;
 const FULL_RUN: &str = "(--full)";
 
 /// The names of servers in a reason, with the services that each name stands for.
-const SERVERS: [(&str, &[Service]); 13] = [
+const SERVERS: [(&str, &[Service]); 14] = [
     ("MySQL", &[Service::Mysql]),
     ("MariaDB", &[Service::Mariadb]),
     ("PostgreSQL", &[Service::Postgres, Service::Pgbouncer]),
     ("PgBouncer", &[Service::Postgres, Service::Pgbouncer]),
+    ("Pgpool-II", &[Service::Pgpool]),
     ("Redis", &[Service::Redis]),
     ("RabbitMQ", &[Service::Rabbitmq4]),
     ("RocketMQ", &[Service::Rocketmq]),

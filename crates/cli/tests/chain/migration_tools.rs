@@ -291,13 +291,14 @@ async fn each_marker_table_in_a_sqlite_file_gets_its_own_push_index_if_a_handler
 
 #[test]
 fn the_script_names_its_version_and_rejects_an_unknown_one() {
-    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 7 for postgres\n"));
+    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 8 for postgres\n"));
     assert!(print_script(&["postgres", "--from", "3"]).contains("consign_copy"));
-    assert_eq!(print_script(&["postgres", "--from", "4"]), "");
-    assert_eq!(print_script(&["postgres", "--from", "6"]), "");
+    assert!(print_script(&["postgres", "--from", "7"]).contains("CREATE TRIGGER consign_wake"));
+    assert_eq!(print_script(&["postgres", "--from", "8"]), "");
+    assert_eq!(print_script(&["mysql", "--from", "4"]), "");
     for (flags, text) in [
         (["postgres", "--from", "2"], "use 0 for a new database, or 3"),
-        (["mysql", "--from", "8"], "no schema version 8"),
+        (["mysql", "--from", "9"], "no schema version 9"),
         (["mysql", "--schema", "own"], "applies only to --dialect postgres"),
         (["sqlite", "--ordered", "--exclusive"], "does not apply to SQLite"),
     ] {

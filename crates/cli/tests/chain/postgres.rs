@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use consign_testkit::postgres::{KILL_SESSIONS, TestDatabase};
 use consign_testkit::servers::with_database;
+use consign_testkit::sql::Sql;
+use sqlx::PgPool;
 
 use crate::commands::statements_of;
 use crate::harness::child::drain;
@@ -125,4 +127,34 @@ async fn a_notification_publishes_before_the_next_poll_also_after_the_listener_w
         tokio::time::timeout(Duration::from_secs(20), sent).await.expect("the relay waited for its poll");
     }
     drain(relay).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Pgpool-II"]
+async fn by_default_a_commit_wakes_the_relay_long_before_its_next_poll() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let schema = &deployment.name;
+    // Unlike the usual server, this one allows no prepared transactions.
+    let url = environment("CONSIGN_TEST_PGPOOL_PRIMARY_URL");
+    let server = Sql::Postgres(PgPool::connect_lazy(&url).unwrap());
+    deployment.write_config(&format!(
+        "store = {{ url = '{url}', schema = '{schema}' }}\nrelay.poll_min_milliseconds = 30000\n\
+         route = [{{ event_type = '*', destination = 'main' }}]\n\
+         [destination.main]\ntype = 'embedded'\npath = 'queues.db'\nqueue = [{{ name = 'all', bindings = ['#'] }}]"
+    ));
+    run_command(&["migrate"], &deployment.config).assert_success();
+    run_command(&["topology", "apply"], &deployment.config).assert_success();
+    let relay = Child::start("relay", &deployment.config, &[]);
+    let table = format!("{schema}.outbox_event");
+    let sleepers =
+        format!("SELECT COUNT(*) FROM pg_locks WHERE locktype = 'advisory' AND objid = '{table}'::regclass");
+    server.until(WAIT_LIMIT, &sleepers, 1).await;
+
+    server.run(&format!("INSERT INTO {table} (event_id, event_type, payload) VALUES ('e', 'T', '1')")).await;
+
+    let sent = format!("SELECT COUNT(*) FROM {table} WHERE status = 'SENT'");
+    server.until(Duration::from_secs(20), &sent, 1).await;
+    drain(relay).await;
+    server.until(WAIT_LIMIT, &sleepers, 0).await;
+    server.run(&format!("DROP SCHEMA {schema} CASCADE")).await;
 }

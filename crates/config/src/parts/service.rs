@@ -94,6 +94,7 @@ pub fn describe_relay(
         RelaySpec::new(relay_options(config, outbox), opened, destinations, config.routes.clone(), pauses);
     relay.home = store.home.clone();
     relay.listen_channel.clone_from(&config.relay.listen_channel);
+    relay.may_sleep = crate::Sharing::of(config).may_sleep;
     relay.is_shard = outbox.database.is_some();
     relay
 }

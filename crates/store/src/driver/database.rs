@@ -30,6 +30,9 @@ pub(crate) enum Purpose {
     /// Like `Claim`, for frequent queries that follow an index without a sort, and may therefore keep their plans.
     /// A search by id must not follow, unless the query has `@then_plan_anew`.
     OrderedRead,
+    /// Like `OrderedRead`, for a single statement that may write. On a session of consign's own, it commits by itself,
+    /// and takes one round trip.
+    OneStatement,
     /// Work that needs no transaction, such as a poll. Where the dialect `autocommits`, any statements may run, and
     /// each commits by itself. Elsewhere, use it only for a query without parameters, which takes one round trip.
     Autocommit,
@@ -38,6 +41,15 @@ pub(crate) enum Purpose {
     Settle,
     /// All other work, such as parking, purges and operator actions.
     General,
+}
+
+/// The work of a read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reading {
+    /// Any queries, and settings that end with the read.
+    InTransaction,
+    /// Only queries, which need no transaction on a session of consign's own.
+    Plain,
 }
 
 /// Returns a handle that shares the idle connections of `database`, but runs up to `connections` queries of its own, so
@@ -126,18 +138,29 @@ impl Database {
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
     {
         let (work, found) = unit::work(unit);
-        self.read_erased(work).await?;
+        self.read_erased(Reading::InTransaction, work).await?;
+        Ok(found.take())
+    }
+
+    /// Like [`Self::read`], for consign's own queries that change no setting. That can save the transaction.
+    pub(crate) async fn read_plain<T, W>(&self, unit: W) -> Result<T, StoreError>
+    where
+        T: Send + 'static,
+        W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
+    {
+        let (work, found) = unit::work(unit);
+        self.read_erased(Reading::Plain, work).await?;
         Ok(found.take())
     }
 
     /// The non-generic part of [`Self::read`], which is compiled only once.
-    fn read_erased(&self, work: ErasedWork) -> BoxFuture<'static, Result<(), StoreError>> {
+    fn read_erased(&self, reading: Reading, work: ErasedWork) -> BoxFuture<'static, Result<(), StoreError>> {
         if let Some(error) = injected_read_error() {
             return Box::pin(std::future::ready(Err(error)));
         }
         let shutdown_error = || Err(StoreError::Unavailable("the async runtime shut down".into()));
         let database = self.clone();
-        let task = run_uncancelled(async move { database.driver().read(work).await });
+        let task = run_uncancelled(async move { database.driver().read(reading, work).await });
         Box::pin(async move { task.await.unwrap_or_else(shutdown_error) })
     }
 
@@ -152,11 +175,9 @@ impl Database {
     }
 
     fn read_rows(&self, select: Query) -> BoxFuture<'_, Result<Vec<Row>, StoreError>> {
-        Box::pin(
-            self.read(|session| {
-                async { select.fetch_all(session).await.map_err(with_migration_advice) }.boxed()
-            }),
-        )
+        Box::pin(self.read_plain(|session| {
+            async { select.fetch_all(session).await.map_err(with_migration_advice) }.boxed()
+        }))
     }
 
     /// Opens a connection outside the pools, for long work such as a migration.

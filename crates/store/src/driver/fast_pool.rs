@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::driver::connector::{Connector, close};
 use crate::driver::failure::store_error;
-use crate::driver::server::{Server, SqlxConnection};
+use crate::driver::server::{Ownership, Server, SqlxConnection};
 use crate::driver::server_pool::{ConnectionSlot, Pooled, ServerLogin, Supply};
 
 /// The delay before the next attempt to replace an old connection.
@@ -28,8 +28,8 @@ const UNRENEWED_AGE_MAX: Duration = Duration::from_mins(30);
 /// The pool for one purpose.
 pub(super) struct FastPool<S: Server> {
     connector: Arc<Connector<S>>,
-    /// Whether this pool's connections have autocommit off; see [`Server::prepare`].
-    manual_commit: bool,
+    /// Whether this pool runs claims or settles, whose sessions have their own settings.
+    is_for_relay: bool,
     pub(super) connections_max: u32,
     /// One permit for each connection that can still be borrowed.
     permits: Arc<Semaphore>,
@@ -48,25 +48,46 @@ pub(super) struct Borrowed<S: Server> {
 impl<S: Server> FastPool<S> {
     pub(super) fn new(
         connector: Arc<Connector<S>>,
-        manual_commit: bool,
+        is_for_relay: bool,
         connections_max: u32,
         login: Arc<ServerLogin<S>>,
     ) -> Self {
         let permits = Arc::new(Semaphore::new(connections_max as usize));
-        // If the driver has only one commit mode, all pools ask for the same, so that they can reuse any
-        // connection.
-        let manual_commit = manual_commit && connector.server.commit_mode_script(true).is_some();
-        Self { connector, manual_commit, connections_max, permits, login }
+        Self { connector, is_for_relay, connections_max, permits, login }
+    }
+
+    /// Returns the mode of this pool's connections. If sessions keep no settings, all pools ask for the same, so that they
+    /// can reuse any connection.
+    fn wants_relay_mode(&self) -> bool {
+        self.is_for_relay
+            && (self.connector.server.commit_mode_script(true).is_some() || self.login.has_own_sessions())
     }
 
     pub(super) async fn acquire(&self) -> sqlx::Result<Borrowed<S>> {
         let mut timeout_error = sqlx::Error::PoolTimedOut;
-        let acquired =
-            timeout(self.connector.connect_timeout, self.reuse_or_connect(&mut timeout_error)).await;
+        let acquiring = async {
+            let mut borrowed = self.reuse_or_connect(&mut timeout_error).await?;
+            self.set_up_own_session(&mut borrowed.pooled).await?;
+            Ok(borrowed)
+        };
+        let acquired = timeout(self.connector.connect_timeout, acquiring).await;
         let mut borrowed = acquired.unwrap_or(Err(timeout_error))?;
 
         self.open_successor_if_due(&mut borrowed.pooled);
         Ok(borrowed)
+    }
+
+    /// Gives an own session this pool's settings, unless it has them. Pools for other schemas share the connections.
+    async fn set_up_own_session(&self, pooled: &mut Pooled<S>) -> sqlx::Result<()> {
+        if pooled.ownership == Ownership::Own
+            && let Some(script) = self.connector.server.session_script(self.is_for_relay)
+            && pooled.session_script != script
+        {
+            self.connector.run(&mut pooled.connection, script).await?;
+            script.clone_into(&mut pooled.session_script);
+            pooled.in_relay_mode = self.is_for_relay;
+        }
+        Ok(())
     }
 
     /// If the server is full, or may be full while a connection is open, stores its error in `refusal`, and waits for
@@ -74,7 +95,7 @@ impl<S: Server> FastPool<S> {
     async fn reuse_or_connect(&self, refusal: &mut sqlx::Error) -> sqlx::Result<Borrowed<S>> {
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| sqlx::Error::PoolClosed)?;
         loop {
-            let (slot, supply) = self.login.take_slot(self.manual_commit).await;
+            let (slot, supply) = self.login.take_slot(self.wants_relay_mode()).await;
             let reused = match supply {
                 Supply::Reuse(idle) => self.prepare_for_reuse(successor_or_same(idle).await).await,
                 Supply::Replace(idle) => {
@@ -104,12 +125,17 @@ impl<S: Server> FastPool<S> {
     fn connect(&self) -> BoxFuture<'static, sqlx::Result<Pooled<S>>> {
         let connector = Arc::clone(&self.connector);
         let login = Arc::clone(&self.login);
-        let manual_commit = self.manual_commit;
+        let in_relay_mode = self.wants_relay_mode();
         Box::pin(async move {
             let opened = Instant::now();
+            let mut connection = connector.connect(in_relay_mode).await?;
+            let ownership = connector.server.ownership(&mut connection).await?;
+            login.record_ownership(ownership);
             Ok(Pooled {
-                connection: connector.connect(manual_commit).await?,
-                manual_commit,
+                connection,
+                in_relay_mode,
+                ownership,
+                session_script: String::new(),
                 opened,
                 renew_at: opened + AGE_MAX,
                 successor: None,
@@ -179,12 +205,13 @@ impl<S: Server> FastPool<S> {
 
         // Another pool may have left the connection in the other commit mode. Switching it also serves as the
         // ping.
-        let script = self.connector.server.commit_mode_script(self.manual_commit);
-        let is_usable = match script.filter(|_| idle.manual_commit != self.manual_commit) {
+        let relay_mode = self.wants_relay_mode();
+        let script = self.connector.server.commit_mode_script(relay_mode);
+        let is_usable = match script.filter(|_| idle.in_relay_mode != relay_mode) {
             Some(script) => self.connector.run(&mut idle.connection, script).await.is_ok(),
             None => Connector::<S>::is_alive(&mut idle.connection, idle.returned_at.elapsed()).await,
         };
-        idle.manual_commit = self.manual_commit;
+        idle.in_relay_mode = relay_mode;
         is_usable.then_some(idle)
     }
 }
@@ -204,6 +231,10 @@ async fn successor_or_same<S: Server>(mut old: Pooled<S>) -> Pooled<S> {
 impl<S: Server> Borrowed<S> {
     pub(super) fn inner(&mut self) -> &mut SqlxConnection<S> {
         &mut self.pooled.connection
+    }
+
+    pub(super) const fn ownership(&self) -> Ownership {
+        self.pooled.ownership
     }
 
     /// Returns the connection to the pool. Its transaction must have ended.

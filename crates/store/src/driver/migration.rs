@@ -7,9 +7,11 @@
 use consign_core::ports::StoreError;
 
 use crate::driver::dialect::Dialect;
-use crate::driver::session::Session;
+use crate::driver::session::{Session, query};
 use crate::driver::unit::{Pending, UnitError};
-use crate::sql::CLOSE_TABLES;
+use crate::flag::{Flag, enabled_flags};
+use crate::sql::{CLOSE_TABLES, INTROSPECT_WAKE_TRIGGER, WAKE_FUNCTION, WAKE_TRIGGER};
+use crate::table::mapping::{Identifier, Names, OutboxMapping};
 
 /// The plan of a migration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -99,13 +101,39 @@ pub(crate) async fn run(
 /// Returns the statement that closes new tables, whose names are `quoted`, to the roles of an HTTP API. Returns `None`
 /// if there is no table, or if the dialect has no such roles.
 pub(crate) fn closing_statement(dialect: Dialect, quoted: &[String]) -> Option<String> {
-    let literal = |text: &str| format!("'{}'", text.replace('\'', "''"));
     let body = dialect.rendering().render(dialect.template(CLOSE_TABLES));
     let tables: Vec<String> = quoted.iter().map(|table| format!("        {}", literal(table))).collect();
 
-    // Some migration tools would split a body in dollar quotes at its semicolons.
     let statement = format!("DO {}", literal(&body.replace("{tables}", &tables.join(",\n"))));
     (!body.is_empty() && !tables.is_empty()).then_some(statement)
+}
+
+/// Returns the statement that gives the outbox the trigger which wakes a relay, or `None` if the dialect has no such
+/// trigger. The statement does nothing if the table has the trigger, or must not get it.
+pub(crate) fn wake_trigger_statement(dialect: Dialect, outbox: &Names) -> Option<String> {
+    let table = &outbox[OutboxMapping::TABLE];
+    let mut names = outbox.clone();
+    names.insert("consign_wake", Identifier::joined(table.schema(), "consign_wake"));
+    let flags = enabled_flags([(Flag::IN_SCHEMA, table.schema().is_some())]).collect();
+    let render = |file| dialect.rendering().names(&names).present(&flags).render(dialect.template(file));
+
+    let body = render(WAKE_TRIGGER)
+        .replace("{function}", &literal(&render(WAKE_FUNCTION)))
+        .replace("{table}", &literal(&table.quoted(dialect.quote)));
+    (!body.is_empty()).then(|| format!("DO {}", literal(&body)))
+}
+
+/// Returns whether [`wake_trigger_statement`] would change this existing table.
+pub(crate) async fn lacks_wake_trigger(session: &mut Session<'_>, table: &Identifier) -> sqlx::Result<bool> {
+    let select =
+        session.own_with_flags(INTROSPECT_WAKE_TRIGGER, [(Flag::IN_SCHEMA, table.schema().is_some())]);
+    let select = query(&select).set("table", table.quoted(session.dialect().quote)).with_text_parameters();
+    Ok(select.fetch_optional(session).await?.is_some())
+}
+
+/// Quotes a string. Some migration tools would split a body in dollar quotes at its semicolons.
+fn literal(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
 }
 
 pub(crate) fn rebuild_not_allowed(rebuild: &str) -> UnitError {

@@ -4,8 +4,8 @@
 //!
 //! - Any error aborts the transaction. A COMMIT then reports success although it rolls back.
 //! - Parameters have types, which `parameters.rs` asks the server for.
-//! - consign makes no setting that outlives a transaction, because a pooler such as PgBouncer may give each
-//!   transaction another server connection.
+//! - A pooler such as PgBouncer may give each transaction another server session. A setting, lock or LISTEN outlives its
+//!   transaction only on a session that is proved to be consign's own (`scripts.rs`).
 //!
 //! This file declares the database's capabilities, each of which `driver/dialect.rs` explains. `driver.rs` says
 //! what the submodules provide.
@@ -26,7 +26,9 @@ mod listen;
 mod migration;
 mod options;
 mod parameters;
+mod scripts;
 mod statements;
+mod trigger;
 mod value;
 mod walk;
 

@@ -19,7 +19,7 @@ use sqlx::{AssertSqlSafe, Connection, SqlSafeStr, Transaction};
 use tokio::time::timeout;
 
 use crate::driver::connector::{CLEANUP_LIMIT, Connector};
-use crate::driver::database::Purpose;
+use crate::driver::database::{Purpose, Reading};
 use crate::driver::failure::store_error;
 use crate::driver::fast_pool::{Borrowed, FastPool};
 use crate::driver::handler_pool::HandlerPool;
@@ -36,6 +36,15 @@ pub(super) type SqlxConnection<S> = <<S as Server>::Sqlx as sqlx::Database>::Con
 
 /// The sqlx connect options of a server: host, port, credentials and TLS settings.
 pub(super) type ServerAddress<S> = <SqlxConnection<S> as Connection>::Options;
+
+/// Whether a connection's server session can keep settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Ownership {
+    /// The session serves only this connection, and has run [`Server::session_script`].
+    Own,
+    /// A pooler may give the session to other clients between two transactions, or the driver does not ask.
+    Unknown,
+}
 
 /// The differences between database servers that matter to the pools.
 pub(super) trait Server: Send + Sync + 'static {
@@ -62,13 +71,25 @@ pub(super) trait Server: Send + Sync + 'static {
     /// Wraps a connection for running statements. `reading` means that the work only reads ([`Pools::read`]).
     fn session<'c>(&'c self, connection: &'c mut SqlxConnection<Self>, reading: bool) -> Session<'c>;
 
-    /// Like [`Self::session`], for work that [`Self::begin`] has prepared for `purpose`.
+    /// Like [`Self::session`], for work that [`Self::begin`] has prepared for `purpose`, or that needs no such script.
     fn session_for<'c>(
         &'c self,
         connection: &'c mut SqlxConnection<Self>,
         purpose: Option<Purpose>,
+        _ownership: Ownership,
+        _has_begun: bool,
     ) -> Session<'c> {
         self.session(connection, purpose.is_none())
+    }
+
+    /// Finds out whether a new connection has its server session to itself.
+    fn ownership<'c>(&'c self, _: &'c mut SqlxConnection<Self>) -> BoxFuture<'c, sqlx::Result<Ownership>> {
+        Box::pin(async { Ok(Ownership::Unknown) })
+    }
+
+    /// Returns the script that replaces all settings of an own session, for claims and settles or for other work.
+    fn session_script(&self, _for_relay: bool) -> Option<&str> {
+        None
     }
 
     /// Configures a new connection. `manual_commit` promises that all work on it ends with COMMIT or ROLLBACK, as
@@ -87,7 +108,7 @@ pub(super) trait Server: Send + Sync + 'static {
 
     /// Returns the script that begins a transaction, or `None` if no script is needed. `purpose` is `None`
     /// for read-only work.
-    fn begin(&self, purpose: Option<Purpose>) -> Option<&str>;
+    fn begin(&self, purpose: Option<Purpose>, ownership: Ownership) -> Option<&str>;
 
     /// Returns the script that resets a connection before it returns to the handlers' pool, if one is needed.
     fn reset(&self) -> Option<&'static str>;
@@ -127,10 +148,10 @@ impl<S: Server> Pools<S> {
         connections: u32,
         unit_timeout: Duration,
     ) -> Self {
-        let pool = |manual_commit, permits| {
-            Arc::new(FastPool::new(Arc::clone(&connector), manual_commit, permits, Arc::clone(login)))
+        let pool = |is_for_relay, permits| {
+            Arc::new(FastPool::new(Arc::clone(&connector), is_for_relay, permits, Arc::clone(login)))
         };
-        // A poll may run outside a transaction. Claims and settles never do.
+        // Claims and settles have their own session settings, with which a poll could not always commit by itself.
         let polls = pool(false, RELAY_PERMITS);
         let claims = pool(true, RELAY_PERMITS);
         let settles = pool(true, RELAY_PERMITS);
@@ -232,9 +253,9 @@ impl<S: Server> Pools<S> {
 
     /// Runs read-only `work` on the general pool. If the driver began a transaction for it, commits that, because
     /// monitoring tools treat rollbacks as failures. The result is valid even if the COMMIT fails.
-    pub(super) async fn read(&self, work: ErasedWork) -> Result<(), StoreError> {
-        let connection = self.begin_and_run(None, work).await?;
-        if self.server().begin(None).is_some() {
+    pub(super) async fn read(&self, reading: Reading, work: ErasedWork) -> Result<(), StoreError> {
+        let (connection, has_begun) = self.begin_and_run(None, reading == Reading::Plain, work).await?;
+        if has_begun {
             self.end_transaction(connection, "COMMIT").await;
         } else {
             connection.give_back();
@@ -244,9 +265,11 @@ impl<S: Server> Pools<S> {
 
     /// Runs `work` on the pool for `purpose`, and commits. A COMMIT that times out has an unknown result.
     pub(super) async fn transact(&self, purpose: Purpose, work: ErasedWork) -> Result<(), StoreError> {
-        let mut connection = self.begin_and_run(Some(purpose), work).await?;
-        // A poll that ran outside a transaction has nothing to commit.
-        if purpose == Purpose::Autocommit && self.server().begin(Some(purpose)).is_none() {
+        let is_one_statement = purpose == Purpose::OneStatement;
+        let (mut connection, has_begun) = self.begin_and_run(Some(purpose), is_one_statement, work).await?;
+        let has_committed = purpose == Purpose::Autocommit && !has_begun
+            || is_one_statement && connection.ownership() == Ownership::Own;
+        if has_committed {
             connection.give_back();
             return Ok(());
         }
@@ -270,15 +293,17 @@ impl<S: Server> Pools<S> {
     }
 
     /// Acquires a connection, begins a transaction and runs `work`. On success, returns the connection with
-    /// its transaction still open. Rolls back after an error, and closes the connection after a timeout.
+    /// its transaction still open, and whether a script has begun that. Rolls back after an error, and closes the
+    /// connection after a timeout.
     async fn begin_and_run(
         &self,
         purpose: Option<Purpose>,
+        may_autocommit: bool,
         work: ErasedWork,
-    ) -> Result<Borrowed<S>, StoreError> {
+    ) -> Result<(Borrowed<S>, bool), StoreError> {
         let pool = match purpose {
             Some(Purpose::Autocommit) => &self.polls,
-            Some(Purpose::Claim | Purpose::OrderedRead) => &self.claims,
+            Some(Purpose::Claim | Purpose::OrderedRead | Purpose::OneStatement) => &self.claims,
             Some(Purpose::Settle) => &self.settles,
             Some(Purpose::General) | None => {
                 // The application may use a clone of the handlers' pool, although no handler runs.
@@ -288,19 +313,23 @@ impl<S: Server> Pools<S> {
         };
 
         let mut connection = pool.acquire().await.map_err(|error| self.connect_error(&error))?;
+        let ownership = connection.ownership();
+        let commits_itself = may_autocommit && ownership == Ownership::Own;
+        let begin = self.server().begin(purpose, ownership).filter(|_| !commits_itself);
         let body = async {
-            if let Some(begin) = self.server().begin(purpose) {
+            if let Some(begin) = begin {
                 let begun = self.connector.run(connection.inner(), begin).await;
                 begun.map_err(|error| self.connect_error(&error))?;
             }
-            work(&mut self.server().session_for(connection.inner(), purpose)).await
+            work(&mut self.server().session_for(connection.inner(), purpose, ownership, begin.is_some()))
+                .await
         };
 
         // An operator's command can set its own time limit. It applies only to reads, which hold no row locks.
         let lookup_timeout = lookup::command_timeout().filter(|_| purpose.is_none());
         let limit = lookup_timeout.unwrap_or(self.unit_timeout);
         match timeout(limit, body).await {
-            Ok(Ok(())) => Ok(connection),
+            Ok(Ok(())) => Ok((connection, begin.is_some())),
             Ok(Err(error)) => {
                 if let UnitError::Sql(error) = &error {
                     self.retire_connections_on(error);
@@ -311,6 +340,9 @@ impl<S: Server> Pools<S> {
             Err(_) => {
                 // The statement may still run. A driver can end it when it prepares its next connection.
                 self.login().renew_idle_early();
+                if commits_itself && purpose.is_some() {
+                    self.server().record_abandoned_commit();
+                }
                 let advice = lookup_timeout.map(|_| format!("; {}", lookup::ADVICE)).unwrap_or_default();
                 Err(StoreError::Unavailable(format!(
                     "the database operation took longer than {limit:?}{advice}"

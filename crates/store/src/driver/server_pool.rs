@@ -20,6 +20,7 @@
 
 use std::any::Any;
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
@@ -30,7 +31,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::driver::Database;
 use crate::driver::connector::{IDLE_MAX, close};
 use crate::driver::failure::store_error;
-use crate::driver::server::{Server, SqlxConnection};
+use crate::driver::server::{Ownership, Server, SqlxConnection};
 
 /// The most connections that are not reserved for a login.
 const COMMON_MAX: usize = 10;
@@ -59,7 +60,7 @@ pub struct Servers {
 pub struct LoginKey {
     /// The server's host and port.
     pub server: String,
-    /// The database, the role, and every setting that outlives a transaction.
+    /// The database, the role, and every setting of the login.
     pub login: String,
 }
 
@@ -123,8 +124,12 @@ struct PoolState<S: Server> {
 /// An idle or borrowed connection.
 pub(super) struct Pooled<S: Server> {
     pub(super) connection: SqlxConnection<S>,
-    /// Whether the connection has autocommit off; see [`Server::prepare`].
-    pub(super) manual_commit: bool,
+    /// Whether the session has the settings of claims and settles; see [`Server::prepare`] and
+    /// [`Server::session_script`].
+    pub(super) in_relay_mode: bool,
+    pub(super) ownership: Ownership,
+    /// The script that an own session has last run.
+    pub(super) session_script: String,
     pub(super) opened: Instant,
     /// From this time on, the next use of the connection starts its replacement.
     pub(super) renew_at: Instant,
@@ -148,6 +153,8 @@ pub(super) struct ServerLogin<S: Server> {
     reservation: Option<OwnedSemaphorePermit>,
     /// Each open connection holds a clone.
     counter: Arc<()>,
+    /// Whether the latest connection has its server session to itself.
+    has_own_sessions: AtomicBool,
     shortage: Mutex<Shortage>,
     /// Keeps the order of the callers that wait for a slot, so that each gets its turn on a full server.
     queue: tokio::sync::Mutex<()>,
@@ -164,6 +171,8 @@ struct Shortage {
     is_certain: bool,
     /// Whether a server that is certainly full has refused the latest connection, and the handlers have not yet reacted.
     is_refused: bool,
+    /// When the server last refused a connection, also one for handlers.
+    last_refused: Option<Instant>,
     last_logged: Option<Instant>,
 }
 
@@ -238,6 +247,7 @@ impl<S: Server> ServerPool<S> {
             reserved_slot,
             reservation,
             counter: Arc::default(),
+            has_own_sessions: AtomicBool::default(),
             shortage: Mutex::default(),
             queue: tokio::sync::Mutex::default(),
             slot_ended: Notify::new(),
@@ -265,11 +275,11 @@ impl<S: Server> ServerLogin<S> {
 
     /// Waits for the login's reserved slot or a common one, and chooses its connection. In order of preference:
     ///
-    /// 1. the login's most recently used idle connection in the wanted commit mode;
+    /// 1. the login's most recently used idle connection in the wanted mode;
     /// 2. a new connection, if the server has room;
     /// 3. an idle connection of the login in the other mode;
     /// 4. a new connection in place of the server's least recently used one.
-    pub(super) async fn take_slot(self: &Arc<Self>, manual_commit: bool) -> (ConnectionSlot<S>, Supply<S>) {
+    pub(super) async fn take_slot(self: &Arc<Self>, relay_mode: bool) -> (ConnectionSlot<S>, Supply<S>) {
         let turn = self.wait_for_open_connection().await;
         let permit = tokio::select! {
             biased;
@@ -285,7 +295,7 @@ impl<S: Server> ServerLogin<S> {
         let is_full = turn.is_some() || is_starved || state.borrowed + state.idle.len() > state.capacity;
         let is_own = |(login, _): &(u64, Pooled<S>)| *login == self.number;
         let in_same_mode =
-            state.idle.iter().rposition(|entry| is_own(entry) && entry.1.manual_commit == manual_commit);
+            state.idle.iter().rposition(|entry| is_own(entry) && entry.1.in_relay_mode == relay_mode);
         let supply = match in_same_mode.or_else(|| state.idle.iter().rposition(is_own).filter(|_| is_full)) {
             Some(place) => Supply::Reuse(state.idle.remove(place).1),
             None if is_full && !state.idle.is_empty() => Supply::Replace(state.idle.remove(0).1),
@@ -352,6 +362,7 @@ impl<S: Server> ServerLogin<S> {
 
     pub(super) fn log_refusal(&self, error: &sqlx::Error) {
         let mut shortage = self.shortage();
+        shortage.last_refused = Some(Instant::now());
         if shortage.last_logged.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
             shortage.last_logged = Some(Instant::now());
             tracing::warn!(
@@ -360,6 +371,20 @@ impl<S: Server> ServerLogin<S> {
                  of the server, the role or a pooler, raise it"
             );
         }
+    }
+
+    /// Returns whether the server has refused a connection within this time.
+    #[cfg(feature = "postgres")]
+    pub(super) fn was_refused_within(&self, time: Duration) -> bool {
+        self.shortage().last_refused.is_some_and(|at| at.elapsed() < time)
+    }
+
+    pub(super) fn record_ownership(&self, ownership: Ownership) {
+        self.has_own_sessions.store(ownership == Ownership::Own, Ordering::Relaxed);
+    }
+
+    pub(super) fn has_own_sessions(&self) -> bool {
+        self.has_own_sessions.load(Ordering::Relaxed)
     }
 
     /// Returns true once for each refusal that has left the login with fewer than `wanted` connections. The caller then

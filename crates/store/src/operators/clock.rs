@@ -26,7 +26,7 @@ pub(crate) async fn read_clock(session: &mut Session<'_>) -> Result<Duration, Un
 
 /// Like `read_clock`, outside a transaction.
 pub async fn database_time(database: &Database) -> Result<Duration, StoreError> {
-    database.read(|session| read_clock(session).boxed()).await
+    database.read_plain(|session| read_clock(session).boxed()).await
 }
 
 /// Fails if the clocks of the database and of this process disagree widely.

@@ -1,7 +1,7 @@
 //! An outbox whose claims never take an event before an earlier event of the same aggregate.
 //!
 //! `order.rs` explains why the order holds, and defines *head* and *chain*. This file has the shared state and the
-//! statements. `claim` runs a claim, `partition` leases the partitions, and `followers` wakes the events that
+//! statements. `claim` runs a claim, `quick` does the simplest ones in one statement, `partition` leases the partitions, and `followers` wakes the events that
 //! waited for an earlier one. `first_start` keeps older dead letters from blocking, and `receivers` gives each destination its own order. `blockers`, `findings` and
 //! `status` serve operators.
 //!
@@ -15,14 +15,14 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use consign_core::lease::{ClaimRequest, Renewal};
-use consign_core::ports::{Claimed, OutboxStore, StoreError};
+use consign_core::ports::{Claimed, Followers, OutboxStore, StoreError};
 use consign_core::relay::DeadHead;
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 
-use crate::driver::catalog::index_on;
-use crate::driver::database::{Backend, Database};
+use crate::driver::catalog::{index_on, is_view};
+use crate::driver::database::{Backend, Database, Purpose};
 use crate::driver::rendered::Sql;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
@@ -30,10 +30,12 @@ use crate::flag::Flag;
 use crate::outbox::Outbox;
 use crate::outbox::order::{OrderSettings, index_columns};
 use crate::outbox::prepared::Prepared;
+use crate::outbox::relay::idle::SleepingRelay;
 use crate::outbox::relay::lanes::LaneStatement;
 use crate::sql::{
     FOLLOWER_ANY, FOLLOWER_LATER, FOLLOWER_PAGE, FOLLOWER_WAKE, File, ORDERED_CHAIN, ORDERED_CHAINS,
-    ORDERED_DEFER, ORDERED_DEFER_LOCK, ORDERED_LOCK, ORDERED_PAGE, ORDERED_SCAN, ORDERED_SCAN_CHAINS,
+    ORDERED_DEFER, ORDERED_DEFER_LOCK, ORDERED_LOCK, ORDERED_PAGE, ORDERED_QUICK, ORDERED_SCAN,
+    ORDERED_SCAN_CHAINS,
 };
 use crate::table::cache::Cached;
 use crate::table::introspection::TableShape;
@@ -45,10 +47,12 @@ mod findings;
 mod first_start;
 mod followers;
 mod partition;
+mod quick;
 pub mod receivers;
 mod status;
 
 use followers::{FollowerScan, FollowerStatements, FollowerWatch, can_mark};
+use quick::{QuickClaim, QuickClaims};
 
 /// A claim usually reads more rows than it can take, because some will be blocked. From this payload size it does
 /// not, because measuring the extra payloads would be a large part of its cost.
@@ -114,6 +118,8 @@ struct OrderedStatements {
     followers: Option<FollowerStatements>,
     /// Whether an event's end can wake its follower. That needs the row of the event, also after it is sent.
     wakes_at_end: bool,
+    /// `None` if the database or the table does not suit quick claims.
+    quick: Option<QuickClaims>,
 }
 
 /// The statement that reads *chains*: the earliest NEW rows of some aggregates, in order.
@@ -195,13 +201,40 @@ impl<D: Backend> OrderedOutbox<D> {
             watch,
             to_check,
         };
-        let claiming = claiming.run(self.outbox.store(), request);
-        let result =
-            if may_be_idle { self.outbox.unless_idle(&poll, claiming).await } else { claiming.await };
+        let request = Arc::new(request);
+        let claiming = Arc::new(claiming);
+        let store = self.outbox.store();
+        let quick = QuickClaim::new(&claiming, &self.outbox.shared, &request);
+        // On an own session, a quick claim costs less than a poll.
+        let polls_first = may_be_idle && !(quick.is_some() && store.driver().has_own_sessions());
+        let either = async {
+            if let Some(quick) = quick
+                && let Some(claimed) = quick.run().await?
+            {
+                return Ok(claimed);
+            }
+            self.outbox.shared.activity.record_no_claims(None);
+            claiming.run(store, &request).await
+        };
+        let mut result =
+            if polls_first { self.outbox.unless_idle(&poll, either).await } else { either.await };
+        if let Some(claimed) = result.as_mut().ok().filter(|_| polls_first && leader_token.is_none())
+            && self.outbox.is_idle()
+        {
+            claimed.followers = Followers::Absent;
+        }
+
         let claims = result.iter().flat_map(|claimed| &claimed.claims);
         let smallest = claims.map(|claim| claim.event().payload.as_ref().map_or(0, Bytes::len)).min();
         self.shared.has_large_rows.store(smallest >= Some(LARGE_ROW_BYTES), Ordering::Relaxed);
         self.shared.statements.reset_if_stale(self.outbox.reset_if_stale(result))
+    }
+
+    /// Calls `wake` after each commit that makes an event due, while the database can report that. The relay's claims
+    /// then tell it to sleep. Ends at once if the database has no such feature.
+    pub async fn follow_changes(&self, wake: impl Fn() + Send + Sync) {
+        let relay = SleepingRelay { outbox: &self.outbox.shared, wake };
+        self.outbox.store().driver().follow_changes(self.outbox.mapping().table(), &relay).await;
     }
 
     fn held(&self) -> HeldPartitions {
@@ -288,6 +321,11 @@ impl OrderedStatements {
         };
         let text = |file| render(file, &[]);
         let has_marks = indexed && !ids_may_repeat && can_mark(shape);
+        // The statement keeps its plan, which only the pending index makes safe.
+        let has_quick_claims = has_marks
+            && !dialect.template(ORDERED_QUICK).is_empty()
+            && prepared.claim_purpose == Purpose::OrderedRead
+            && !is_view(session, mapping.table()).await?;
 
         Ok(Self {
             page: text(page),
@@ -318,6 +356,7 @@ impl OrderedStatements {
                 wakes: [text(FOLLOWER_WAKE), render(FOLLOWER_WAKE, &[Flag::LANES])],
             }),
             wakes_at_end: has_marks && !prepared.deletes_sent,
+            quick: has_quick_claims.then(QuickClaims::default),
         })
     }
 

@@ -14,7 +14,7 @@ use consign_core::ports::StoreError;
 use super::render;
 use crate::driver::dialect::Dialect;
 use crate::driver::dialect_named;
-use crate::driver::migration::closing_statement;
+use crate::driver::migration::{closing_statement, wake_trigger_statement};
 use crate::flag::{Flag, enabled_flags};
 use crate::outbox::prepared::PADDING_COLUMN;
 use crate::outbox::relay::attempts::INLINE_COLUMNS;
@@ -22,7 +22,10 @@ use crate::sql::{self, File};
 use crate::table::mapping::{Identifier, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED};
 
 /// The version of the tables that this release creates. Version 0 is a database without them.
-pub const SCHEMA_VERSION: u32 = 7;
+pub const SCHEMA_VERSION: u32 = 8;
+
+/// The version that added the outbox's trigger.
+const WAKE_TRIGGER_VERSION: u32 = 8;
 
 /// Each table, with the version that added it. A driver that does not need a table has no file for it.
 const TABLES: [(u32, &str, File); 25] = [
@@ -125,7 +128,11 @@ impl Script {
             new_tables.map(|(_, table, _)| self.qualified(table).quoted(self.dialect.quote)).collect();
         let closing = closing_statement(self.dialect, &quoted);
 
-        let scripts: Vec<String> = schema.chain(self.upgrades(from)).chain(created).chain(closing).collect();
+        let trigger = wake_trigger_statement(self.dialect, &self.names("outbox_event", "outbox_event"));
+        let trigger = trigger.filter(|_| from < WAKE_TRIGGER_VERSION);
+
+        let scripts: Vec<String> =
+            schema.chain(self.upgrades(from)).chain(created).chain(trigger).chain(closing).collect();
         let statements = scripts.iter().flat_map(|script| script.split(";\n")).map(str::trim);
         // An ALTER that ends with its algorithm has no changes.
         let has_effect =

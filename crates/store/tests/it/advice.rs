@@ -116,7 +116,7 @@ fn for_all(place: Place) -> Vec<Case> {
             ("ALTER TABLE consign_dead_delivery DROP attempts", "inbox-table-outdated"),
             ("DROP TABLE consign_partition", "outbox-order-table-missing"),
             (
-                "ALTER TABLE outbox_event DROP available_at, ADD available_at TIMESTAMPTZ DEFAULT now()",
+                "ALTER TABLE outbox_event DROP available_at CASCADE, ADD available_at TIMESTAMPTZ DEFAULT now()",
                 "outbox-claim-plan",
             ),
             ("DROP INDEX outbox_event_aggregate_id_status_sequence_aggregate_type_idx", "outbox-order-index"),

@@ -28,6 +28,7 @@ on_every_server!(
     the_order_index_gives_due_rows_of_any_size_by_sequence_without_a_write,
     later_rows_wait_for_a_locked_row,
     later_rows_wait_for_a_claim_of_another_relay,
+    a_new_leader_waits_for_the_rows_that_its_predecessor_still_locks,
 );
 on!(postgres: the_plan_of_a_read_of_an_empty_table_still_suits_it_when_it_has_grown);
 
@@ -355,4 +356,18 @@ async fn later_rows_wait_for_a_claim_of_another_relay(place: Place) {
     let release = SettleBatch { settlements: vec![claim.release(Duration::ZERO, "")], repeat: false };
     assert_eq!(competing.settle(&release).await.unwrap(), [Applied]);
     assert_eq!(names(&take_pages(&leader, 3).await), "a*bc");
+}
+
+async fn a_new_leader_waits_for_the_rows_that_its_predecessor_still_locks(place: Place) {
+    let site = site(place, "a b c").await;
+    let paused = relay(&site, OnSent::Keep).await;
+    let next = relay(&site, OnSent::Keep).await;
+    assert_eq!(names(&take(&paused, 2).await), "ab");
+    site.run("UPDATE consign_partition SET lease_until = CURRENT_TIMESTAMP(6)").await;
+    let settling = site.hold("UPDATE outbox_event SET status = 'SENT' WHERE event_id = 'a'").await;
+
+    assert_eq!(names(&take(&next, 2).await), "");
+
+    settling.release().await;
+    assert_eq!(names(&take_pages(&next, 3).await), "a*b*c*");
 }

@@ -16,7 +16,12 @@ on!(mysql, mariadb, postgres, sqlite:
 
 /// Returns the number of statements that create the outbox table, the marker table and consign's internal tables.
 fn steps(place: Place) -> usize {
-    if place == Place::File { 11 } else { 13 }
+    match place {
+        Place::File => 11,
+        Place::Server(_) => 13,
+        // The further one adds the outbox's trigger.
+        Place::Postgres => 14,
+    }
 }
 
 /// Returns the names of all tables: once per column on a server, and together with the indexes on SQLite.

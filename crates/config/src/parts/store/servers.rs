@@ -25,7 +25,7 @@ const SHARED_CONNECTIONS_MAX: usize = 10;
 pub const DASHBOARD_CONNECTIONS: u32 = 2;
 
 /// Returns the server and the login of a database, or `None` for a file. The schema is not part of the login,
-/// because each transaction sets it.
+/// because each pool sets its own.
 pub fn login_key(database: &Database) -> Option<LoginKey> {
     let url = database.server_url()?;
     let host = url.parameter("host").or(url.parameter("socket")).unwrap_or(&url.host);
@@ -112,7 +112,10 @@ impl Store {
     ) -> Option<Finding> {
         let limit = usize::try_from(identity.connections_max?).ok()?;
         let databases = server.logins.len();
-        let listeners = if config.relay.listen_channel.is_some() { databases } else { 0 };
+        let is_postgres =
+            config.store.database.server_url().is_some_and(crate::url::ConnectionUrl::is_postgres);
+        let may_sleep = is_postgres && !server.is_pooled && crate::Sharing::of(config).may_sleep;
+        let listeners = if config.relay.listen_channel.is_some() { databases } else { may_sleep.into() };
         let pool_size = config.store.connections as usize;
         let handlers = if server.has_home && config.consumes() { pool_size } else { 0 };
         let total = if self.is_bounded {

@@ -58,6 +58,8 @@ pub struct RelaySpec {
     pub wakeup: Wakeup,
     /// A PostgreSQL channel whose notifications wake the relay.
     pub listen_channel: Option<String>,
+    /// Whether an ordered relay may sleep until its outbox's trigger wakes it, which takes a connection.
+    pub may_sleep: bool,
     /// Delivers a changed config to the running relay.
     pub reload: Reload,
     /// The limits that the relays of this process share.
@@ -85,6 +87,7 @@ impl RelaySpec {
             pauses,
             wakeup: Wakeup::default(),
             listen_channel: None,
+            may_sleep: true,
             reload: Reload::default(),
             group: Arc::default(),
             is_shard: false,
@@ -115,6 +118,7 @@ impl RelaySpec {
         self.start_purge(service, shutdown.clone());
         #[cfg(feature = "postgres")]
         self.start_listening(service, shutdown.clone());
+        self.start_following_changes(service, shutdown.clone());
         self.start_lease_renewal(service, shutdown.clone());
         let stalls = Arc::new(Stalls::default());
         monitor.watch_stalls(&self.options.outbox_name, Arc::clone(&stalls));
@@ -172,6 +176,18 @@ impl RelaySpec {
             let listening = crate::wakeup::listen_postgres(database, channel, self.wakeup.clone(), shutdown);
             service.spawn_support(TaskKind::RelaySupport, listening.boxed());
         }
+    }
+
+    fn start_following_changes(&self, service: &mut Service, mut shutdown: Shutdown) {
+        let (RelayOutbox::Ordered(outbox, _), true) = (self.outbox.clone(), self.may_sleep) else { return };
+        let wakeup = self.wakeup.clone();
+        let following = async move {
+            tokio::select! {
+                () = outbox.follow_changes(|| wakeup.wake()) => {}
+                () = shutdown.requested() => {}
+            }
+        };
+        service.spawn_support(TaskKind::RelaySupport, following.boxed());
     }
 
     /// Starts the task that renews the relay's partition leases or its leader lease.

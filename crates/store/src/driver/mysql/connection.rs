@@ -28,10 +28,10 @@ use super::statements::Link;
 use super::tls_parameters::translate_tls;
 use super::{DIALECT, abandoned, failure};
 use crate::driver::connector::Connector;
-use crate::driver::database::Purpose;
+use crate::driver::database::{Purpose, Reading};
 use crate::driver::dialect::Dialect;
 use crate::driver::encryption::{Encryption, Transport, is_public_host};
-use crate::driver::server::{Pools, Server, check_time_zone};
+use crate::driver::server::{Ownership, Pools, Server, check_time_zone};
 use crate::driver::server_pool::{LoginKey, ServerLogin, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::{ErasedWork, UnitError};
@@ -368,7 +368,7 @@ impl Server for Sessions {
 
     /// Claims and settles need no BEGIN, because their connections have autocommit off. Polls and reads run
     /// outside a transaction.
-    fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
+    fn begin(&self, purpose: Option<Purpose>, _: Ownership) -> Option<&str> {
         (purpose == Some(Purpose::General)).then_some("START TRANSACTION")
     }
 
@@ -421,8 +421,8 @@ impl Driver for Database {
         self.pools.transact(purpose, work).boxed()
     }
 
-    fn read(&self, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
-        self.pools.read(work).boxed()
+    fn read(&self, reading: Reading, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.pools.read(reading, work).boxed()
     }
 
     fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>> {

@@ -1,11 +1,7 @@
 //! Connection pools and transactions for PostgreSQL.
 //!
 //! The pools are in `driver/server.rs`. This file supplies PostgreSQL's part of them as [`Sessions`], and wraps
-//! them as the public [`Database`].
-//!
-//! A *pooler* such as PgBouncer may give each transaction another server connection. So consign makes no session
-//! settings. Each transaction instead begins with a script of `SET LOCAL` statements, which depends on its
-//! purpose.
+//! them as the public [`Database`]. `scripts.rs` has the settings of sessions and transactions.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -22,53 +18,23 @@ use sqlx::{AssertSqlSafe, PgConnection, PgPool, Postgres, raw_sql};
 
 use super::options::quoted;
 use super::parameters::Signatures;
+use super::scripts::{IS_ON_LINUX, IS_OWN_SESSION, Scripts};
 use super::statements::Link;
 use super::{DIALECT, Options, failure};
 use crate::driver::connector::Connector;
-use crate::driver::database::Purpose;
+use crate::driver::database::{Purpose, Reading};
 use crate::driver::dialect::Dialect;
 use crate::driver::encryption::{Encryption, Transport};
 use crate::driver::failure::store_error;
-use crate::driver::server::{Pools, Server};
+use crate::driver::server::{Ownership, Pools, Server};
 use crate::driver::server_pool::{LoginKey, ServerLogin, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::ErasedWork;
 use crate::driver::version::Minimum;
-use crate::driver::{Driver, SqlxBackend};
+use crate::driver::{Driver, Sleeper, SqlxBackend};
+use crate::table::mapping::Identifier;
 
 const MINIMUM: Minimum = Minimum { product: "PostgreSQL", version: "14" };
-
-/// Does not say READ WRITE, because that would override `default_transaction_read_only`, with which operators
-/// stop writes to an old primary.
-const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED";
-
-/// Begins a poll, whose implicit transaction would otherwise take `default_transaction_isolation`. A serializable poll that
-/// reads past an uncommitted event can make the server abort that event's producer.
-const POLL_ISOLATION: &str = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED";
-
-/// Every statement is short, so JIT compilation would cost more than it saves.
-const NO_JIT: &str = "SET LOCAL jit = off";
-
-/// Bounds work on the server, which does not notice during a statement that its client has gone. The settings are
-/// local, because a pooler would pass those of a session on to other clients.
-const TIMEOUTS: &str = "SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeout = '10s'";
-
-/// Keeps consign's own statements on their indexes. Its tables are often new or empty when they are analyzed,
-/// and the planner would then scan a whole backlog or all markers. The statements of handlers are not affected.
-pub(super) const NO_SCANS: &str = "SET LOCAL enable_seqscan = off";
-
-/// Is a statement of its own, so that a proxy that routes by the form of BEGIN treats all of consign's transactions alike.
-const READ_ONLY: &str = "SET TRANSACTION READ ONLY";
-
-/// Makes the server plan each claim and settle anew. While the table is empty, a search by id may use any index
-/// that contains the id. If that plan were cached, it would be slow once the table has grown.
-const RELAY_PLANS: &str = "SET LOCAL enable_bitmapscan = off; SET LOCAL plan_cache_mode = force_custom_plan";
-
-/// Makes the server plan a query once. Without sorts, only the index with the query's order is left to choose, whatever
-/// the statistics say at that time.
-const KEPT_PLANS: &str = "SET LOCAL enable_sort = off; SET LOCAL plan_cache_mode = force_generic_plan";
-
-const IS_ON_LINUX: &str = "version() LIKE '%linux%'";
 
 /// CREATE SCHEMA IF NOT EXISTS would need the privilege to create schemas even if this one exists.
 const CREATE_SCHEMA: &str = "DO $$ BEGIN IF current_schema() IS NULL THEN \
@@ -93,36 +59,16 @@ pub(super) struct Sessions {
     pub(super) signatures: Arc<Signatures>,
     /// The configured settings, each in the form that follows `SET`.
     pub(super) settings: Vec<String>,
-    /// The script that begins a transaction with only consign's own statements.
-    begin: String,
-    /// The same for a transaction that must not write.
-    pub(super) begin_read: String,
-    /// The same for claims and settles, on Linux.
-    relay_scripts: RelayScripts,
-    /// Those scripts for other servers, and until the first connection has shown the server's system.
-    portable_relay_scripts: RelayScripts,
+    /// The scripts for any server, and for one that is known to run on Linux.
+    scripts: [Scripts; 2],
     is_on_linux: Arc<OnceLock<bool>>,
-    /// The script that begins a transaction with a handler, whose statements keep the usual query plans.
-    begin_handler: String,
-    /// The settings that precede a query outside a transaction, in the same message.
-    pub(super) before_poll: String,
     /// Whether a COMMIT has timed out, so that its session may still exist on the server.
     abandoned_commit: Arc<AtomicBool>,
 }
 
-/// The scripts that begin the transactions of a relay.
-#[derive(Clone)]
-struct RelayScripts {
-    with_new_plans: String,
-    with_kept_plans: String,
-}
-
-impl RelayScripts {
-    fn new(begin: &str, send_limit: &str) -> Self {
-        Self {
-            with_new_plans: format!("{begin}; {RELAY_PLANS}; {send_limit}"),
-            with_kept_plans: format!("{begin}; {KEPT_PLANS}; {send_limit}"),
-        }
+impl Sessions {
+    pub(super) fn scripts(&self) -> &Scripts {
+        &self.scripts[usize::from(self.is_on_linux.get() == Some(&true))]
     }
 }
 
@@ -200,19 +146,10 @@ impl Database {
             address = address.statement_cache_capacity(0);
         }
         let Options { connections_max, connect_timeout, unit_timeout, .. } = options;
-        let common =
-            settings.iter().fold(format!("{NO_JIT}; {TIMEOUTS}"), |all, one| all + "; SET LOCAL " + one);
-        let base = format!("{BEGIN}; {common}");
-        let begin = format!("{base}; {NO_SCANS}; {}", idle_limit(unit_timeout));
         let password = options.password.clone();
         let sessions = Sessions {
-            relay_scripts: RelayScripts::new(&begin, &send_limit(unit_timeout)),
-            portable_relay_scripts: RelayScripts::new(&begin, &send_limit_if_on_linux(unit_timeout)),
+            scripts: [false, true].map(|is_on_linux| Scripts::new(&settings, unit_timeout, is_on_linux)),
             is_on_linux: Arc::default(),
-            begin_read: format!("{begin}; {READ_ONLY}"),
-            begin_handler: base,
-            before_poll: format!("{POLL_ISOLATION}; {common}; {NO_SCANS}"),
-            begin,
             options,
             settings,
             signatures: Arc::default(),
@@ -255,27 +192,6 @@ pub(super) fn tcp_host(address: &PgConnectOptions) -> Option<&str> {
         .filter(|host| address.get_socket().is_none() && !host.starts_with('/'))
 }
 
-/// Returns the setting that ends a transaction whose client is silent, which releases its locks.
-fn idle_limit(limit: Duration) -> String {
-    format!("SET LOCAL idle_in_transaction_session_timeout = {}", limit_millis(limit))
-}
-
-/// Like [`idle_limit`], for a client that stops reading a large result. Its session is not idle, and a statement
-/// timeout does not interrupt a blocked write (`ProcessClientWriteInterrupt` in postgres.c).
-fn send_limit(limit: Duration) -> String {
-    format!("SET LOCAL tcp_user_timeout = {}", limit_millis(limit))
-}
-
-/// Servers on other systems lack the socket option of [`send_limit`], and would log that in each transaction. This
-/// query costs the server more than all other statements of its script together.
-fn send_limit_if_on_linux(limit: Duration) -> String {
-    format!("SELECT set_config('tcp_user_timeout', '{}', TRUE) WHERE {IS_ON_LINUX}", limit_millis(limit))
-}
-
-fn limit_millis(limit: Duration) -> u128 {
-    limit.as_millis().clamp(1000, i32::MAX as u128)
-}
-
 impl Server for Sessions {
     type Sqlx = Postgres;
 
@@ -307,12 +223,45 @@ impl Server for Sessions {
     }
 
     fn session<'c>(&'c self, connection: &'c mut PgConnection, reading: bool) -> Session<'c> {
-        Session::new(Link { connection, sessions: self, reading, is_poll: false })
+        Session::new(Link { connection, sessions: self, reading, before_poll: None })
     }
 
-    fn session_for<'c>(&'c self, connection: &'c mut PgConnection, purpose: Option<Purpose>) -> Session<'c> {
-        let is_poll = self.begin(purpose).is_none();
-        Session::new(Link { connection, sessions: self, reading: purpose.is_none(), is_poll })
+    fn session_for<'c>(
+        &'c self,
+        connection: &'c mut PgConnection,
+        purpose: Option<Purpose>,
+        ownership: Ownership,
+        has_begun: bool,
+    ) -> Session<'c> {
+        let before_poll = (purpose == Some(Purpose::Autocommit)).then(|| match ownership {
+            Ownership::Own => "",
+            Ownership::Unknown => &self.scripts().before_poll,
+        });
+        Session::new(Link {
+            connection,
+            sessions: self,
+            reading: purpose.is_none() && has_begun,
+            before_poll,
+        })
+    }
+
+    fn ownership<'c>(&'c self, connection: &'c mut PgConnection) -> BoxFuture<'c, sqlx::Result<Ownership>> {
+        async move {
+            if self.options.pooled {
+                return Ok(Ownership::Unknown);
+            }
+            match raw_sql(IS_OWN_SESSION).fetch_all(connection).await {
+                Ok(rows) if !rows.is_empty() => Ok(Ownership::Own),
+                // A schema error means that the role may not read the view.
+                Err(error) if !matches!(store_error(&error), StoreError::Schema(_)) => Err(error),
+                Ok(_) | Err(_) => Ok(Ownership::Unknown),
+            }
+        }
+        .boxed()
+    }
+
+    fn session_script(&self, for_relay: bool) -> Option<&str> {
+        Some(self.scripts().session(for_relay))
     }
 
     /// Checks the server's version, and once its system. After a COMMIT has timed out, also refuses the connection while commits wait
@@ -355,17 +304,8 @@ impl Server for Sessions {
         self.abandoned_commit.store(true, Ordering::Relaxed);
     }
 
-    /// Returns the script that begins a transaction, if the work needs one. Read-only work has no `purpose`.
-    fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
-        let is_on_linux = self.is_on_linux.get() == Some(&true);
-        let relay = if is_on_linux { &self.relay_scripts } else { &self.portable_relay_scripts };
-        match purpose {
-            Some(Purpose::Autocommit) => None,
-            Some(Purpose::Claim | Purpose::Settle) => Some(&relay.with_new_plans),
-            Some(Purpose::OrderedRead) => Some(&relay.with_kept_plans),
-            Some(Purpose::General) => Some(&self.begin),
-            None => Some(&self.begin_read),
-        }
+    fn begin(&self, purpose: Option<Purpose>, ownership: Ownership) -> Option<&str> {
+        self.scripts().begin(purpose, ownership)
     }
 
     fn reset(&self) -> Option<&'static str> {
@@ -413,13 +353,21 @@ impl Driver for Database {
         self.pools.transact(purpose, work).boxed()
     }
 
-    fn read(&self, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
-        self.pools.read(work).boxed()
+    fn read(&self, reading: Reading, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.pools.read(reading, work).boxed()
+    }
+
+    fn has_own_sessions(&self) -> bool {
+        self.pools.login().has_own_sessions()
+    }
+
+    fn follow_changes<'a>(&'a self, outbox: &'a Identifier, relay: &'a dyn Sleeper) -> BoxFuture<'a, ()> {
+        self.follow_trigger(outbox, relay).boxed()
     }
 
     fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>> {
         // The savepoint disappears if the handler ends the transaction. The `true` below says that it is set.
-        let script = format!("{}; SAVEPOINT consign_unit", self.pools.server().begin_handler);
+        let script = format!("{}; SAVEPOINT consign_unit", self.pools.server().scripts().begin_handler);
         async move { Ok((Box::new(self.pools.begin(self.clone(), &script).await?) as Live, true)) }.boxed()
     }
 
@@ -433,7 +381,9 @@ impl Driver for Database {
 
     fn for_requests(&self, connections: u32, silent_max: Duration) -> crate::driver::Database {
         let mut sessions = self.pools.server().clone();
-        sessions.begin_handler = format!("{}; {}", sessions.begin_handler, idle_limit(silent_max));
+        for scripts in &mut sessions.scripts {
+            scripts.limit_idle_handlers(silent_max);
+        }
         Self { pools: Arc::new(self.pools.with_handlers(sessions, connections)) }.into()
     }
 

@@ -32,7 +32,7 @@ impl Handlers for Link<'_> {
     }
 
     fn prefer_indexes(&mut self) -> Pending<'_, ()> {
-        async { Ok(self.script(super::connection::NO_SCANS).await?) }.boxed()
+        async { Ok(self.script(&format!("SET LOCAL {}", super::scripts::NO_SCANS)).await?) }.boxed()
     }
 
     fn handle<'a>(&'a mut self, _: &'a Plans, sql: &'a str, values: &'a [Value]) -> Pending<'a, u64> {

@@ -58,7 +58,7 @@ impl Database {
         let connector = &self.pools.connector;
         let limit = connector.connect_timeout;
         let mut started = Instant::now();
-        let (mut pool, mut listener) = self.open_listener(channel).await?;
+        let (mut pool, mut listener) = self.open_listener(Some(channel)).await?;
         on_connected();
         wake();
         // When the pools replace their connections, as after a failover, replace this one too.
@@ -68,7 +68,7 @@ impl Database {
                 drop(listener);
                 let _ = timeout(limit, pool.close()).await;
                 started = Instant::now();
-                (pool, listener) = self.open_listener(channel).await?;
+                (pool, listener) = self.open_listener(Some(channel)).await?;
                 wake();
             }
 
@@ -85,8 +85,9 @@ impl Database {
         Ok("the connections to the server were replaced")
     }
 
-    /// sqlx's listener can only connect through a pool, so each has its own.
-    async fn open_listener(&self, channel: &str) -> sqlx::Result<(PgPool, PgListener)> {
+    /// Connects, and listens on `channel` if there is one. sqlx's listener can only connect through a pool, so each has
+    /// its own.
+    pub(super) async fn open_listener(&self, channel: Option<&str>) -> sqlx::Result<(PgPool, PgListener)> {
         let connector = &self.pools.connector;
         let limit = connector.connect_timeout;
         let opening = connector.try_addresses(|ip| async move {
@@ -94,7 +95,9 @@ impl Database {
                 PgPoolOptions::new().acquire_timeout(limit).connect_lazy_with(connector.current_address(ip));
             let mut listener = PgListener::connect_with(&pool).await?;
             listener.eager_reconnect(false);
-            listener.listen(channel).await?;
+            if let Some(channel) = channel {
+                listener.listen(channel).await?;
+            }
             Ok((pool, listener))
         });
         timeout(limit, Box::pin(opening)).await.unwrap_or(Err(sqlx::Error::PoolTimedOut))

@@ -31,9 +31,9 @@ pub(super) struct Link<'c> {
     pub(super) sessions: &'c Sessions,
     /// Whether the transaction only reads, so that it can begin again after an error.
     pub(super) reading: bool,
-    /// Set outside a transaction, where each query must be sent in one message with its settings. That needs the
-    /// simple query protocol, so the query cannot have parameters, and returns its values as text.
-    pub(super) is_poll: bool,
+    /// Set for a poll, which is sent in one message with these settings. That needs the simple query protocol, so the
+    /// query cannot have parameters, and returns its values as text.
+    pub(super) before_poll: Option<&'c str>,
 }
 
 impl Link<'_> {
@@ -59,7 +59,7 @@ impl Link<'_> {
             }
             if self.reading {
                 // If this fails, so does the next query.
-                let again = AssertSqlSafe(format!("ROLLBACK; {}", self.sessions.begin_read));
+                let again = AssertSqlSafe(format!("ROLLBACK; {}", self.sessions.scripts().begin_read()));
                 let _ = raw_sql(again).execute(&mut *self.connection).await;
             }
         }
@@ -85,11 +85,11 @@ impl Statements for Link<'_> {
     fn fetch<'a>(&'a mut self, bound: Bound<'a>, take: Take<'a>) -> BoxFuture<'a, sqlx::Result<()>> {
         async move {
             let fetching = async {
-                let mut rows = if self.is_poll {
+                let mut rows = if let Some(settings) = self.before_poll {
                     // The statements of one message share an implicit transaction, also behind a pooler, and take one
                     // round trip. The server plans the query each time, because sqlx cannot send a prepared statement
                     // together with the settings.
-                    let script = format!("{}; {}", self.sessions.before_poll, bound.sql);
+                    let script = format!("{settings}{}", bound.sql);
                     raw_sql(AssertSqlSafe(script)).fetch(&mut *self.connection)
                 } else {
                     self.query(&bound).await?.fetch(&mut *self.connection)

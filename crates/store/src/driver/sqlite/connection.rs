@@ -17,7 +17,7 @@ use sqlx::{ConnectOptions, Connection, Sqlite, raw_sql};
 use tokio::sync::Mutex;
 
 use super::statements::Link;
-use crate::driver::database::Purpose;
+use crate::driver::database::{Purpose, Reading};
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::store_error;
 use crate::driver::session::{Dedicated, Live, Session, SqlxTransaction};
@@ -282,7 +282,7 @@ impl Driver for Database {
     }
 
     /// Runs read-only queries on one snapshot. They never wait for a writer.
-    fn read(&self, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
+    fn read(&self, _: Reading, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
         async move {
             let begun = self.shared.readers.begin().await;
             let mut snapshot = begun.map_err(|error| connect_error(&error))?;

@@ -3,8 +3,12 @@
 //! The lookup is a separate read, so that its failure affects no claim. It must not begin before the claim has its
 //! rows, because the result of an earlier push could otherwise be missed. If the last claim had pushes, an *early*
 //! lookup begins as soon as the next claim has locked its rows, and runs while that claim writes and commits.
+//!
+//! A quick claim (`outbox/ordered/quick.rs`) makes the lookup itself. Its rows have no attempt, and have not changed since
+//! its snapshot, so that misses no push of theirs either.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use consign_core::event::{Event, EventId};
@@ -15,12 +19,13 @@ use tokio::sync::{Semaphore, oneshot};
 
 use super::tables::{CallTables, StoredCalls};
 use crate::driver::database::Database;
-use crate::driver::session::Session;
+use crate::driver::session::{Row, Session};
 use crate::driver::unit::UnitError;
 use crate::outbox::Outbox;
 use crate::outbox::effect::push_cutoff::PushCutoff;
 use crate::outbox::prepared::Prepared;
 use crate::sql::FIRST_PUSH_CHECK;
+use crate::table::mapping::OutboxMapping;
 
 /// Maximum number of lookups that run ahead of their pushes. Any further one starts when a push needs it.
 const LOOKUPS_AHEAD_MAX: usize = 2;
@@ -103,10 +108,40 @@ impl RecordLookups {
         if !std::mem::take(&mut state.expects_pushes) || prepared.repeated_ids.is_some() {
             return None;
         }
-        if let Some(cutoff) = state.cutoff.upgrade() {
+        drop(state);
+        self.refresh_cutoff();
+        Some(self.start(read(self.database.clone(), Arc::clone(prepared), ids.to_vec())))
+    }
+
+    /// Starts to read the cut-off that the next pushes will check.
+    pub(crate) fn refresh_cutoff(&self) {
+        if let Some(cutoff) = self.state().cutoff.upgrade() {
             tokio::spawn(async move { cutoff.refresh().await });
         }
-        Some(self.start(read(self.database.clone(), Arc::clone(prepared), ids.to_vec())))
+    }
+
+    /// Returns whether a quick claim should make the lookup.
+    pub(crate) fn can_join_claim(&self, prepared: &Prepared) -> bool {
+        self.state().expects_pushes && prepared.has_current_call_tables.load(Ordering::Relaxed)
+    }
+
+    /// Keeps the result of a quick claim's lookup, which is in its `rows`.
+    pub(crate) fn keep_from_claim(
+        &self,
+        prepared: &Prepared,
+        rows: &[Row],
+        claims: &[Claim],
+    ) -> sqlx::Result<()> {
+        let mut found = Unrecorded::default();
+        for row in rows.iter().filter(|_| !claims.is_empty()) {
+            found.has_other_outboxes |=
+                names_other_outbox(row, prepared.names[OutboxMapping::TABLE].as_str())?;
+            if !row.get::<bool>("has_records")? {
+                found.ids.insert(row.get("public_id")?);
+            }
+        }
+        self.keep_early(std::future::ready(Arc::new(found)).boxed().shared(), claims);
+        Ok(())
     }
 
     /// Keeps an early lookup for the events that its claim has read.
@@ -157,12 +192,17 @@ async fn find_unrecorded(
     let mut has_records = false;
     let mut has_other_outboxes = false;
     for row in tables.query(session, FIRST_PUSH_CHECK).list("ids", &texts).fetch_all(session).await? {
-        let outboxes: [Option<String>; 2] = [row.get("first_outbox")?, row.get("last_outbox")?];
-        has_other_outboxes |= outboxes.into_iter().flatten().any(|name| name != tables.outbox);
+        has_other_outboxes |= names_other_outbox(&row, tables.outbox)?;
         has_records |= row.get::<bool>("has_records")?;
     }
 
     let known = if has_records { tables.read(session, &texts, false).await? } else { StoredCalls::default() };
     let ids = ids.into_iter().filter(|id| !known.contains(id)).collect();
     Ok(Unrecorded { ids, has_other_outboxes })
+}
+
+/// Returns whether the first or the last of the outboxes that have results is not `outbox`.
+fn names_other_outbox(row: &Row, outbox: &str) -> sqlx::Result<bool> {
+    let outboxes: [Option<String>; 2] = [row.get("first_outbox")?, row.get("last_outbox")?];
+    Ok(outboxes.into_iter().flatten().any(|name| name != outbox))
 }

@@ -9,21 +9,22 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use consign_core::chain_plan::{
     DEAD_DELAY, Limits, Planned, Schedule, WOKEN_DELAY, Waiting, chains_wanted, in_places, plan, unbroken,
 };
 use consign_core::failure::FailureReason;
-use consign_core::lanes::Lane;
+use consign_core::lanes::{Lane, Quotas};
 use consign_core::lease::{Claim, ClaimRequest};
-use consign_core::ports::{Claimed, StoreError};
+use consign_core::ports::{Claimed, Followers, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use super::followers::{FollowerWatch, SHORT_DELAY_MAX};
 use super::partition::PartitionFence;
+use super::quick::QUICK_ROWS_MAX;
 use super::{ChainStatements, OrderedStatements};
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Query, Row, Session, query};
@@ -70,22 +71,20 @@ pub(super) struct OrderedClaim {
 
 impl OrderedClaim {
     /// Runs the claim in one transaction, and returns its rows only after COMMIT.
-    pub(super) fn run(
-        self,
-        database: &Database,
-        request: ClaimRequest,
-    ) -> BoxFuture<'_, Result<Claimed, StoreError>> {
+    pub(super) fn run<'a>(
+        self: &'a Arc<Self>,
+        database: &'a Database,
+        request: &'a Arc<ClaimRequest>,
+    ) -> BoxFuture<'a, Result<Claimed, StoreError>> {
         Box::pin(async move {
-            let claiming = Arc::new(self);
-            let request = Arc::new(request);
             let unit = |skipped: SkippedIds| {
-                let claiming = Arc::clone(&claiming);
-                let request = Arc::clone(&request);
+                let claiming = Arc::clone(self);
+                let request = Arc::clone(request);
                 database.transact(Purpose::Claim, move |session| {
                     async move { claiming.claim(session, &skipped, &request).await }.boxed()
                 })
             };
-            claiming.prepared.rejected_rows.run_without_rejected(unit).await
+            self.prepared.rejected_rows.run_without_rejected(unit).await
         })
     }
 
@@ -125,7 +124,7 @@ impl OrderedClaim {
         page.truncate(limits.page);
         let full = page.len() >= limits.page;
         if full && request.finished.is_some() {
-            self.watch.mark_brief_holds(&mut page);
+            self.watch.mark_brief_holds(Instant::now(), &mut page);
         }
         let mut chains = self.chains(session, &chains_wanted(&page, limits)).await?;
         for row in chains.values_mut().flatten().filter(|row| row.was_postponed && wakes_followers) {
@@ -161,6 +160,18 @@ impl OrderedClaim {
         }
         self.watch.add(plan.awaited_heads);
 
+        let is_filtered = quotas.is_some_and(Quotas::is_filtered);
+        let has_seen_all = !(full || plan.more || is_filtered) && deferred == 0 && plan.left.is_empty();
+        // A retry table's claim has not seen the source table.
+        let followers = if has_seen_all && self.leader_token.is_none() {
+            Followers::of_rows_left(page.len().saturating_sub(taken.len()))
+        } else {
+            Followers::Unknown
+        };
+        if let Some(quick) = &self.statements.quick {
+            quick.set_is_outgrown(!has_seen_all || !chains.is_empty() || page.len() > QUICK_ROWS_MAX / 2);
+        }
+
         // Build the claims, in the order of the plan.
         let rows = taken.into_iter().filter_map(|planned| {
             let row = rows.remove(&planned.id)?;
@@ -173,7 +184,7 @@ impl OrderedClaim {
         };
         claimed.claims = claimed.claims.into_iter().map(with_history).collect();
         crash_point("claim.before_commit");
-        Ok(Claimed { deferred, left: plan.left, ..claimed })
+        Ok(Claimed { deferred, left: plan.left, followers, ..claimed })
     }
 
     /// Wakes the first row of each aggregate in `to_check`, if it was postponed and nothing precedes it any more.

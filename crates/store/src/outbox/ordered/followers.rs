@@ -77,8 +77,7 @@ pub(super) struct FollowerWatch {
 
 impl FollowerWatch {
     /// Sets [`Waiting::is_held_briefly`] in the rows of a page.
-    pub(super) fn mark_brief_holds(&self, page: &mut [Waiting]) {
-        let now = Instant::now();
+    pub(super) fn mark_brief_holds(&self, now: Instant, page: &mut [Waiting]) {
         let mut heads = self.held_heads.lock().unwrap_or_else(PoisonError::into_inner);
         for row in page.iter_mut().filter(|row| row.held) {
             let (first_seen, last_seen) = heads.entry(row.head.clone()).or_insert((now, now));
@@ -92,6 +91,10 @@ impl FollowerWatch {
         let now = Instant::now();
         let checks = heads.into_iter().flat_map(|head| [(now, head.clone()), (now + WATCH, head)]);
         self.checks.lock().unwrap_or_else(PoisonError::into_inner).extend(checks);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.checks.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
     /// Returns the rows whose aggregates are to be checked now, with the `finished` ones.
@@ -191,5 +194,26 @@ impl<D: Backend> OrderedOutbox<D> {
             .boxed()
         });
         waking.await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hold_is_brief_until_claims_have_seen_it_for_a_while() {
+        let watch = FollowerWatch::default();
+        let start = Instant::now();
+        let is_brief = |head: &str, after: Duration| {
+            let mut page = [Waiting { head: head.into(), held: true, ..Waiting::default() }];
+            watch.mark_brief_holds(start + after, &mut page);
+            page[0].is_held_briefly
+        };
+
+        assert!(is_brief("a", Duration::ZERO) && is_brief("a", BRIEF_HOLD / 2));
+        assert!(!is_brief("a", BRIEF_HOLD));
+        assert!(is_brief("b", BRIEF_HOLD + HOLD_MEMORY), "each head has its own time");
+        assert!(is_brief("a", BRIEF_HOLD + HOLD_MEMORY), "a head that was not seen is forgotten");
     }
 }

@@ -238,6 +238,21 @@ impl PartitionFence {
         Ok(held)
     }
 
+    /// Sets the parameters with which a quick claim checks the leases. It takes no lock, because the order holds
+    /// without one.
+    pub(super) fn bind(&self, statement: Query) -> Query {
+        statement
+            .set("partitioned", &self.key.outbox)
+            .set("partition_count", self.key.partitions)
+            .set("relay", &self.held.relay)
+            .set("held_partitions", self.held.tokens.len() as u64)
+    }
+
+    /// Returns the [`Self::restriction`] to the partitions that the relay last acquired.
+    pub(super) fn own_restriction(&self) -> Option<String> {
+        self.restriction(&self.held.tokens.keys().copied().collect::<Vec<_>>())
+    }
+
     /// Formats the partitions as a parameter of the claim query; `None` if the relay holds all of them.
     pub(super) fn restriction(&self, held: &[u16]) -> Option<String> {
         let numbers = || held.iter().map(u16::to_string).collect::<Vec<_>>().join(",");

@@ -34,7 +34,7 @@ impl<D: Backend> OrderedOutbox<D> {
         let blocked = self.outbox.order_query(BLOCKED_SELECT, &prepared, &flags).await?;
         let limit = if source_rows.is_some() { DEAD_AGGREGATES_MAX } else { BLOCKED_MAX };
 
-        let reading = self.outbox.store().read(move |session| {
+        let reading = self.outbox.store().read_plain(move |session| {
             async move {
                 let mut status = OrderStatus::default();
                 if partitions > 0 {

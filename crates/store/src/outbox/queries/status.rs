@@ -99,7 +99,7 @@ impl<D: Backend> Outbox<D> {
         let flags = [prepared.order_index.flag()];
         let statement =
             Sql::with_flags(self.dialect(), OUTBOX_PENDING, &prepared.names, &prepared.shape, flags);
-        let reading = self.store().read(move |session| read_oldest_age(session, statement).boxed());
+        let reading = self.store().read_plain(move |session| read_oldest_age(session, statement).boxed());
         self.reset_if_stale(reading.await)
     }
 
@@ -108,7 +108,7 @@ impl<D: Backend> Outbox<D> {
         let prepared = self.reset_if_stale(self.prepared().await)?;
         let [new, sending, dead] = ["NEW", "SENDING", "DEAD"]
             .map(|status| self.search_query(OUTBOX_STATUS, &prepared, status_flags(status)));
-        let reading = self.store().read(move |session| {
+        let reading = self.store().read_plain(move |session| {
             async move {
                 Ok(UnsentRows {
                     new: run_count(session, new).await?,

@@ -1,4 +1,5 @@
-//! Looks for work in many outboxes of one database with one query, so that their relays rarely need to poll.
+//! Saves the polls and sweeps of an idle outbox. A database may wake a single relay ([`SleepingRelay`]). For many outboxes
+//! of one database, one query looks for work in all of them.
 //!
 //! This *watch* runs in rounds, and only wakes relays, so it cannot lose an event. Each round leaves an outbox in
 //! one of three states:
@@ -17,12 +18,13 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt;
 use tokio::time::{sleep, timeout};
 
+use crate::driver::Sleeper;
 use crate::driver::database::{Backend, Database, Purpose};
 use crate::driver::rendered::Sql;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::Pending;
-use crate::outbox::Outbox;
 use crate::outbox::source::{Intake, SourceOutbox};
+use crate::outbox::{IDLE, Outbox, OutboxState};
 use crate::sql::BRIEF_LOCK_WAIT;
 
 /// The most outboxes in one query, which holds a lock on each of their tables and indexes.
@@ -51,6 +53,8 @@ pub(in crate::outbox) struct Activity(Mutex<ActivityState>);
 struct ActivityState {
     /// When the outbox became quiet, and when that state expires.
     quiet: Option<(Instant, Instant)>,
+    /// Until then, a sleeping relay relies on its last claim, which has found no SENDING row.
+    without_claims_until: Option<Instant>,
     last_sweep: Option<Instant>,
     /// When the last read of the systemic failures began, if it found none.
     without_failures_at: Option<Instant>,
@@ -71,11 +75,18 @@ impl Activity {
         self.state().quiet = Some((since, now + valid_for));
     }
 
+    /// Records for how long no sweep can find a row, if that is known.
+    pub(in crate::outbox) fn record_no_claims(&self, valid_for: Option<Duration>) {
+        self.state().without_claims_until = valid_for.map(|time| Instant::now() + time);
+    }
+
     /// Returns whether the sweep that is due now has to run.
     pub(in crate::outbox) fn needs_sweep(&self) -> bool {
         let is_quiet = self.quiet_since().is_some();
         let mut state = self.state();
-        let skips = is_quiet && state.last_sweep.is_some_and(|at| at.elapsed() < QUIET_SWEEP_INTERVAL);
+        let has_no_claims = state.without_claims_until.is_some_and(|until| Instant::now() < until);
+        let skips = (is_quiet || has_no_claims)
+            && state.last_sweep.is_some_and(|at| at.elapsed() < QUIET_SWEEP_INTERVAL);
         if !skips {
             state.last_sweep = Some(Instant::now());
         }
@@ -91,6 +102,34 @@ impl Activity {
 
     pub(in crate::outbox) fn record_failures(&self, read_at: Instant, has_failures: bool) {
         self.state().without_failures_at = (!has_failures).then_some(read_at);
+    }
+}
+
+/// The relay of an outbox whose database reports its changes.
+pub(in crate::outbox) struct SleepingRelay<'o, W: Fn()> {
+    pub(in crate::outbox) outbox: &'o OutboxState,
+    pub(in crate::outbox) wake: W,
+}
+
+impl<W: Fn() + Sync> Sleeper for SleepingRelay<'_, W> {
+    fn wake(&self) {
+        (self.wake)();
+    }
+
+    fn set_is_notified(&self, is_notified: bool) {
+        if self.outbox.is_notified.swap(is_notified, Ordering::SeqCst) && !is_notified {
+            self.wake();
+        }
+    }
+
+    fn is_idle(&self) -> bool {
+        self.outbox.empty_claims.load(Ordering::Relaxed) == IDLE
+    }
+}
+
+impl<W: Fn()> Drop for SleepingRelay<'_, W> {
+    fn drop(&mut self) {
+        self.outbox.is_notified.store(false, Ordering::SeqCst);
     }
 }
 

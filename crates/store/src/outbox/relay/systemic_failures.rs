@@ -43,7 +43,7 @@ pub(crate) fn share<'a>(
     Box::pin(async move {
         if notes.is_empty() {
             return database
-                .read(move |session| async move { read_failures(session, &owner).await }.boxed())
+                .read_plain(move |session| async move { read_failures(session, &owner).await }.boxed())
                 .await;
         }
 

@@ -3,12 +3,7 @@
 -- Index: the key on event_id.
 -- Guards: `status` = 'NEW', which is checked on the latest version of each row, and SKIP LOCKED. If a row is skipped, the caller
 --   also drops the later events of its aggregate.
-SELECT "event_id" AS event_id,
-    @bytes("payload") AS payload,
-    @next_attempt AS attempts,
-    @event_columns
--- ? delay: , @delay AS delay_micros
--- ? labelled: , @resent_micros AS resent_micros
+SELECT @claimed_columns
 FROM "outbox_event"
 WHERE "event_id" IN (:ids)
     AND @recheck("status" = 'NEW')

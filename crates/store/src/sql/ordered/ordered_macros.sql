@@ -131,6 +131,16 @@ EXISTS (SELECT 1 FROM "outbox_event" AS any_dead WHERE any_dead."status" = 'DEAD
 -- ? last_error: @left(@text({row}."last_error"), 1024)
 -- ? !last_error: NULL
 
+-- A locked row, with the values that it will have once claimed.
+
+-- @define claimed_columns
+"event_id" AS event_id,
+    @bytes("payload") AS payload,
+    @next_attempt AS attempts,
+    @event_columns
+-- ? delay: , @delay AS delay_micros
+-- ? labelled: , @resent_micros AS resent_micros
+
 -- The payload size of a row from a derived table. A driver either carries it through that table or looks it up afterwards.
 
 -- @define carried_size

@@ -73,6 +73,21 @@ due."event_id" AS event_id,
 
 -- @define then_plan_anew
 
+-- The assignments of a claim. Without a `sent_at`, the retry of a row that was reset by hand would have the label of its first
+-- publication, and a FIFO queue would drop it. That assignment precedes `attempts`, because MySQL assigns from left to right.
+
+-- @define mark_sending
+"status" = 'SENDING',
+-- ? room: consign_room = NULL,
+-- ? labelled: "sent_at" = CASE WHEN @lost_sent_at THEN @now ELSE "sent_at" END,
+    "lease_token" = :token,
+    "locked_until" = @after(@now, :lease),
+    "attempts" = @next_attempt
+    @keep(created_at) @keep(available_at) @keep(sent_at)
+-- @define has_no_leader
+NOT EXISTS (SELECT 1 FROM "consign_partition" AS leader WHERE leader."outbox" = :outbox
+    AND leader."partition_count" = 0 AND leader."partition_number" = 0 AND leader."lease_until" > @now)
+
 -- The rows of :ids that the claim with :token still holds.
 
 -- @define is_held

@@ -1,4 +1,4 @@
--- consign schema version 7 for mariadb
+-- consign schema version 8 for mariadb
 CREATE TABLE IF NOT EXISTS `outbox_event` (
     `event_id` VARCHAR(64) NOT NULL,
     `sequence` BIGINT NOT NULL AUTO_INCREMENT,

@@ -1,4 +1,4 @@
--- consign schema version 7 for mysql
+-- consign schema version 8 for mysql
 CREATE TABLE IF NOT EXISTS `outbox_event` (
     `event_id` VARCHAR(64) NOT NULL,
     `sequence` BIGINT NOT NULL AUTO_INCREMENT,

@@ -1,4 +1,4 @@
--- consign schema version 7 for postgres
+-- consign schema version 8 for postgres
 CREATE SCHEMA IF NOT EXISTS "consign";
 
 CREATE TABLE IF NOT EXISTS "consign"."outbox_event" (
@@ -351,6 +351,22 @@ CREATE TABLE IF NOT EXISTS "consign"."consign_copy" (
     "attempts" BIGINT NOT NULL,
     PRIMARY KEY ("outbox", "row_key")
 ) WITH (autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000);
+
+DO 'DECLARE outbox OID DEFAULT to_regclass(''"consign"."outbox_event"''); BEGIN IF EXISTS (SELECT FROM pg_class AS c
+    WHERE c.oid = outbox AND c.relkind = ''r'' AND NOT c.relispartition
+        AND 3 = (SELECT count(*) FROM pg_attribute AS a WHERE a.attrelid = c.oid AND (
+            a.attnum = 1 AND a.attcollation = (SELECT oid FROM pg_collation WHERE collname = ''C'' ORDER BY oid LIMIT 1)
+            OR a.attnum = 2 AND a.attidentity = ''d''
+            OR a.attname = ''consign_claimed_at''))
+        AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = ''consign_wake'')
+        AND has_table_privilege(c.oid, ''TRIGGER'') AND has_language_privilege(''plpgsql'', ''USAGE'')
+        AND has_schema_privilege(c.relnamespace, ''CREATE''))
+THEN BEGIN CREATE FUNCTION "consign"."consign_wake"() RETURNS trigger LANGUAGE plpgsql AS ''BEGIN IF NOT pg_catalog.pg_try_advisory_xact_lock_shared(1668247155, CAST(TG_RELID AS INT4))
+    THEN PERFORM pg_catalog.pg_notify(pg_catalog.concat(''''consign_wake_'''', TG_RELID),
+        CASE WHEN pg_catalog.pg_try_advisory_xact_lock(1668247156, CAST(TG_RELID AS INT4)) THEN '''''''' ELSE ''''overlap'''' END); END IF; RETURN NULL; END''; EXCEPTION
+WHEN duplicate_function THEN NULL; END; CREATE TRIGGER consign_wake
+AFTER INSERT OR UPDATE OF "available_at" ON "consign"."outbox_event"
+FOR EACH STATEMENT EXECUTE FUNCTION "consign"."consign_wake"(); END IF; END';
 
 DO 'DECLARE closing TEXT; BEGIN FOR closing IN
 WITH tables AS (

@@ -6,12 +6,11 @@
 -- @define recheck(condition)
 COALESCE({condition}, FALSE)
 
--- Changes KEPT_PLANS in connection.rs to RELAY_PLANS, which as a statement of its own would cost a round trip. The server
+-- Changes KEPT_PLANS in scripts.rs to NEW_PLANS, which as a statement of its own would cost a round trip. The server
 -- evaluates a subquery without references to the table once, before it reads any row.
 
 -- @define then_plan_anew
-AND (SELECT set_config('plan_cache_mode', 'force_custom_plan', TRUE) || set_config('enable_bitmapscan', 'off', TRUE)
-        || set_config('enable_sort', 'on', TRUE)) IS NOT NULL
+AND (SELECT set_config('plan_cache_mode', 'force_custom_plan', TRUE) || set_config('enable_sort', 'on', TRUE)) IS NOT NULL
 
 -- The cast is cheaper than to_char().
 
