@@ -33,10 +33,12 @@ enum Contender {
     RIVER_8(null, false, 10_000, 8),
     PUSH_8(Mode.NEW_TABLE, false, 10_000, 8),
     PUSH_UNORDERED_8(Mode.NEW_UNORDERED, false, 10_000, 8),
+    PUSH_ONE_TIME_8(Mode.NEW_TABLE, false, 10_000, 8),
     BASELINE_PUSH_8(Mode.NEW_TABLE, true, 10_000, 8),
     BASELINE_PUSH_UNORDERED_8(Mode.NEW_UNORDERED, true, 10_000, 8),
     RIVER_100(null, false, 10_000, 100),
     PUSH_100(Mode.NEW_TABLE, false, 10_000, 100),
+    PUSH_ONE_TIME_100(Mode.NEW_TABLE, false, 10_000, 100),
     PUSH_UNORDERED_100(Mode.NEW_UNORDERED, false, 10_000, 100);
 
     /** consign's mode, or null for the other contenders. */
@@ -65,6 +67,11 @@ enum Contender {
 
     boolean isPush() {
         return requests > 0;
+    }
+
+    /** Returns whether all events have one due time and random ids, as if one statement had written them. */
+    boolean hasOneTime() {
+        return this == PUSH_ONE_TIME_8 || this == PUSH_ONE_TIME_100;
     }
 
     boolean isRiver() {

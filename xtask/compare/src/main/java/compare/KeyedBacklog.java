@@ -1,5 +1,6 @@
 package compare;
 
+import java.time.Instant;
 import java.util.Map;
 
 /**
@@ -54,11 +55,15 @@ final class KeyedBacklog extends Backlog {
     int prepare() throws Exception {
         Contender contender = stage.contender();
         Database database = stage.database();
+        Instant began = Instant.now();
         Events.writeInBulk(stage, 0, events, number -> {
             if (contender.isRiver()) {
                 return RiverRelay.insert(number);
             }
             String key = "CONCAT('order-', MOD(%s, %d))".formatted(number, contender.keys);
+            if (contender.hasOneTime()) {
+                return NewTable.insertAt(began, number, key);
+            }
             return contender.hasNewTable() ? NewTable.insert(database, number, key) : SourceTable.insert(number, key);
         });
         database.execute(database.choose("ANALYZE TABLE ", "ANALYZE ") + contender.table());

@@ -248,7 +248,9 @@ record Options(
         }
         if (isPush()) {
             // A large backlog takes long, so only the first selected mode drains it, at its highest rate.
-            return isBacklog || contender.mode == modes.get(0) && contender.requests == Contender.PUSH_100.requests;
+            return isBacklog
+                    || contender.mode == modes.get(0) && contender.requests == Contender.PUSH_100.requests
+                            && !contender.hasOneTime();
         }
         return switch (contender) {
             case NO_OUTBOX -> workload == Workload.STEADY;

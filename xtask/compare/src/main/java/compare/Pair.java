@@ -304,7 +304,8 @@ final class Pair {
                     own.put(Figure.RATIO_TO_POLLER, ratio);
                 } else if (other.isRiver()) {
                     own.put(Figure.RATIO_TO_RIVER, ratio);
-                } else if (other.isBaseline && other.mode == contender.mode && other.keys == contender.keys) {
+                } else if (other.isBaseline && other.mode == contender.mode && other.keys == contender.keys
+                        && !contender.hasOneTime()) {
                     own.put(isSteady ? Figure.CPU_RATIO_TO_BASELINE : Figure.RATIO_TO_BASELINE, ratio);
                 }
             }
