@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 from uuid import uuid4
 
 import pytest
@@ -244,7 +245,8 @@ def test_test_gets_the_handlers_exception_and_waits_for_no_other_service(
 
 @only_postgres
 def test_missing_tables_name_the_property_and_a_migration_that_flyway_runs_first(empty_site: Site) -> None:
-    site, handlers = empty_site, {"Job": {}}
+    site = empty_site
+    handlers: dict[str, Any] = {"Job": {}}
 
     error = refusal(starter.start(site, {}, handlers=handlers), 1)
 
@@ -326,7 +328,7 @@ def test_binary_is_unpacked_from_its_artifact(site: Site) -> None:
 
 @only_postgres
 def test_missing_or_old_binary_is_named(site: Site) -> None:
-    handlers = {"Job": {}}
+    handlers: dict[str, Any] = {"Job": {}}
     site.binary.unlink()
     assert "consign-outbox-cli with the classifier linux-" in refusal(
         starter.start(site, {}, handlers=handlers), 1
