@@ -26,11 +26,13 @@ pyproject-build --outdir "$output" python
 env --chdir node npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
 env --chdir node npm pack --loglevel=error --pack-destination "$output"
 
-# The POM names the jar's dependencies.
+# A POM names its jar's dependencies.
 mvn --batch-mode --quiet --file java package "-Dproject.build.outputTimestamp=$SOURCE_DATE_EPOCH"
-jar=$(basename java/target/*.jar)
-cp "java/target/$jar" "$output"
-cp java/pom.xml "$output/${jar%.jar}.pom"
+for module in java/outbox java/starter; do
+    jar=$(basename "$module"/target/*.jar)
+    cp "$module/target/$jar" "$output"
+    cp "$module/pom.xml" "$output/${jar%.jar}.pom"
+done
 
 # A Go module is its source. The module's path has no host name, so users unpack it and add a `replace` directive.
 name=consign-outbox-go-$version

@@ -24,7 +24,7 @@ write_checksums() {
 
 require_tools() {
     require actionlint buildah cargo-zigbuild curl debootstrap "${compose[0]}" dockerfile-utils dpkg-shlibdeps go ip \
-        javac jq kubernetes-validate lintian mvn npm pyproject-build shellcheck sqlite3 systemd-analyze wheel zip
+        jar javac jq kubernetes-validate lintian mvn npm pyproject-build shellcheck sqlite3 systemd-analyze wheel zip
 }
 
 require_vm_tools() {

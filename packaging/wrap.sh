@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Usage: wrap.sh TARGET BINARY LICENCES OUTPUT
-# Wraps a portable binary in a wheel and in npm packages, and for macOS and Windows also in an archive. Writes them to
+# Wraps a portable binary in a wheel, npm packages and a jar, and for macOS and Windows also in an archive. Writes them to
 # OUTPUT/command. It never runs the binary, so it can wrap that of any platform. `cargo xtask dist` runs this script.
 set -euo pipefail
 umask 022
@@ -18,14 +18,15 @@ version=$(sed -n 's/^version = "\(.*\)"$/\1/p' "$repository/Cargo.toml")
 : "${SOURCE_DATE_EPOCH:=$(git -C "$repository" log -1 --format=%ct)}"
 export SOURCE_DATE_EPOCH
 
-# Each line has a Rust target, Node's names for its system and its processor, and the platform tag of its wheel.
+# Each line has a Rust target, Node's names for its system and its processor, the classifier of its jar, and the
+# platform tag of its wheel.
 platforms="\
-x86_64-unknown-linux-gnu  linux  x64   manylinux_${GLIBC_MINIMUM/./_}_x86_64
-aarch64-unknown-linux-gnu linux  arm64 manylinux_${GLIBC_MINIMUM/./_}_aarch64
-x86_64-apple-darwin       darwin x64   macosx_11_0_x86_64
-aarch64-apple-darwin      darwin arm64 macosx_11_0_arm64
-x86_64-pc-windows-msvc    win32  x64   win_amd64"
-if ! read -r _ system processor wheel_tag < <(awk -v target="$target" '$1 == target' <<<"$platforms"); then
+x86_64-unknown-linux-gnu  linux  x64   linux-x86_64   manylinux_${GLIBC_MINIMUM/./_}_x86_64
+aarch64-unknown-linux-gnu linux  arm64 linux-aarch_64 manylinux_${GLIBC_MINIMUM/./_}_aarch64
+x86_64-apple-darwin       darwin x64   osx-x86_64     macosx_11_0_x86_64
+aarch64-apple-darwin      darwin arm64 osx-aarch_64   macosx_11_0_arm64
+x86_64-pc-windows-msvc    win32  x64   windows-x86_64 win_amd64"
+if ! read -r _ system processor classifier wheel_tag < <(awk -v target="$target" '$1 == target' <<<"$platforms"); then
     echo "no package exists for the target $target; use one of: $(cut -d ' ' -f 1 <<<"$platforms" | xargs)" >&2
     exit 2
 fi
@@ -113,6 +114,7 @@ mkdir -p "$output"
 write_wheel
 write_npm_binary
 write_npm_launcher
+"$packaging/wrap-jar.sh" "$classifier" "$binary" "$licences" "$output"
 case $system in
 darwin) write_archive macos ;;
 win32) write_archive windows ;;

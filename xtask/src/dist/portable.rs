@@ -1,4 +1,4 @@
-//! The portable binary, which has its own OpenSSL, and the packages with which pip and npm install it.
+//! The portable binary, which has its own OpenSSL, and the packages with which pip, npm and Maven install it.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,7 @@ use crate::workspace;
 /// The cargo argument that the portable binary has besides [`SELECTION`].
 const VENDORED: &str = "--features=vendored-openssl";
 
-const SERVICES: [Service; 2] = [Service::Postgres, Service::Kafka];
+const SERVICES: [Service; 4] = [Service::Postgres, Service::Kafka, Service::Mysql, Service::Rabbitmq4];
 
 /// Builds the binary for a Linux target, and returns its path.
 pub fn build(platform: &str) -> Result<PathBuf> {
@@ -31,10 +31,10 @@ pub fn write_notices(platform: &str) -> Result<PathBuf> {
     Ok(file)
 }
 
-/// Adds the wheel and the npm packages of one platform to `dist/command`.
+/// Adds the wheel, the npm packages and the jar of one platform to `dist/command`.
 pub fn wrap(platform: &str, binary: &Path, licences: &Path) -> Result<()> {
     succeeds(script("wrap.sh").arg(platform).arg(binary).arg(licences).arg(output_folder()))
-        .context("cannot wrap the binary for pip and npm, which needs jq, npm, wheel and zip")
+        .context("cannot wrap the binary for pip, npm and Maven, which needs a JDK, jq, npm, wheel and zip")
 }
 
 /// Runs `packaging/tests` on servers of their own.
