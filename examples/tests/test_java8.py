@@ -1,4 +1,4 @@
-"""Runs the Java guide's recipe for Java 8. CONSIGN_TEST_JAVA8 can name the `java` of a real Java 8."""
+"""Runs the recipe for Java 8. CONSIGN_TEST_JAVA8 can name the `java` of a real Java 8."""
 
 import json
 import os
@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from projects import JVM, ROOT, Project
-from rocketmq_shop import classpath, code_blocks, compile_with_classpath, running
+from rocketmq_shop import classpath, compile_with_classpath, running
 from servers import DEADLINE_SECONDS, Database, Processes
 from spring_service import new_database
 from variants_java import jdbc_url
@@ -40,11 +40,8 @@ def run(database: Database, *calls: object) -> Any:
     return json.loads(output.splitlines()[-1])
 
 
-def test_recipe_of_the_guide_compiles_for_java_8() -> None:
+def test_recipe_compiles_for_java_8() -> None:
     PROJECT.check()
-
-    source = (PROJECT.folder / "src/main/java/shop/Once.java").read_text()
-    assert source in code_blocks("docs/guides/java.md", "Java 8")
 
 
 @pytest.mark.servers

@@ -6,6 +6,7 @@ import subprocess
 from projects import NPM_FLAGS, ROOT, Project, lint_python
 from variants_node import PACKAGE, lint_node
 
+SHARED = ("examples/tests/end_to_end.py", "examples/tests/spring_shop.py")
 FETCHES_PLAIN_NAME = re.compile(
     r"\b(npx|bunx|uvx|(pipx?|p?npm|yarn|uv( tool)?) (install|add|i|exec|dlx))( -\S+)* consign(?![\w-])"
 )
@@ -15,7 +16,7 @@ def test_the_launcher_and_the_package_tests_pass_their_linters() -> None:
     Project(
         "packaging/npm",
         build=[["npm", "ci", *NPM_FLAGS], ["npm", "run", "build"]],
-        lint=[*lint_node("packaging/npm"), *lint_python("packaging/tests", "examples/tests/end_to_end.py")],
+        lint=[*lint_node("packaging/npm"), *lint_python("packaging/tests", *SHARED)],
         package=PACKAGE,
     ).check()
 

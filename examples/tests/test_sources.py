@@ -16,7 +16,14 @@ BLOCK = re.compile(
     re.MULTILINE | re.DOTALL,
 )
 UNQUOTED = ("sh", "console", "sql", "text")
-GUIDES = [*(language.name for language in LANGUAGES), "own-consumers", "worker"]
+GUIDES = [
+    *(
+        f"docs/guides/{name}.md"
+        for name in (*(language.name for language in LANGUAGES), "own-consumers", "worker")
+    ),
+    "docs/reference/spring.md",
+    "examples/spring-rocketmq/README.md",
+]
 
 
 @pytest.fixture(scope="module")
@@ -31,7 +38,7 @@ def test_example_builds_and_passes_its_linters(language: Language, checks: dict[
 
 @pytest.mark.parametrize("guide", GUIDES)
 def test_guide_quotes_the_examples(guide: str) -> None:
-    blocks = list(BLOCK.finditer((ROOT / f"docs/guides/{guide}.md").read_text()))
+    blocks = list(BLOCK.finditer((ROOT / guide).read_text()))
 
     assert any(block["quote"] for block in blocks)
     for block in blocks:

@@ -4,20 +4,22 @@
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
     <version>4.2.0</version>
+    <relativePath/>
   </parent>
   <groupId>com.example</groupId>
-  <artifactId>sales</artifactId>
+  <artifactId>points</artifactId>
   <version>1.0</version>
+
   <dependencies>
-    <dependency><groupId>consign</groupId><artifactId>consign-outbox</artifactId><version>0.3.0</version></dependency>
     <dependency>
-      <groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-jdbc</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-webmvc</artifactId>
+      <groupId>consign</groupId>
+      <artifactId>consign-spring-boot-starter</artifactId>
+      <version>0.3.0</version>
     </dependency>
     <dependency><groupId>com.mysql</groupId><artifactId>mysql-connector-j</artifactId></dependency>
-    <dependency><groupId>org.postgresql</groupId><artifactId>postgresql</artifactId></dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-rabbitmq</artifactId>
+    </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId><artifactId>spring-boot-test</artifactId><scope>test</scope>
     </dependency>
@@ -25,4 +27,11 @@
       <groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter</artifactId><scope>test</scope>
     </dependency>
   </dependencies>
+
+  <build>
+    <finalName>points</finalName>
+    <plugins>
+      <plugin><groupId>org.springframework.boot</groupId><artifactId>spring-boot-maven-plugin</artifactId></plugin>
+    </plugins>
+  </build>
 </project>

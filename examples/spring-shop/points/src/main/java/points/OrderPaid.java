@@ -1,0 +1,3 @@
+package points;
+
+record OrderPaid(long orderId, long userId, long amount) {}
