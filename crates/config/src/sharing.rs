@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use crate::Config;
+use crate::{Config, ConnectionUrl};
 
 /// From this number of outboxes on, they are polled together, and commands and pages show only the worst.
 pub const MANY_OUTBOXES: usize = 10;
+/// With fewer connections, claims, settles and other work would wait for each other.
+const RELAY_CONNECTIONS_MIN: u32 = 3;
 
 /// What the relays of one process share.
 pub struct Sharing {
@@ -27,12 +29,17 @@ impl Sharing {
         let needs_bound =
             !config.relay.sets_held_bytes && outboxes * config.relay.settings.held_bytes > HELD_BYTES;
         let polls_together = !config.relay.sets_poll_max && outboxes >= MANY_OUTBOXES;
+        let is_postgres = config.store.database.server_url().is_some_and(ConnectionUrl::is_postgres);
+        let has_spare_connection = config.store.server_connections > RELAY_CONNECTIONS_MIN;
         Self {
             // An `[[outbox]]` with `each` stands for a list of outboxes, even if that list has only one item now.
             names_outboxes: config.has_each || outboxes > 1,
             held_bytes: needs_bound.then_some(HELD_BYTES),
             own_poll_max: polls_together.then_some(Duration::from_secs(30)),
-            may_sleep: outboxes == 1 && config.relay.listen_channel.is_none(),
+            may_sleep: is_postgres
+                && has_spare_connection
+                && outboxes == 1
+                && config.relay.listen_channel.is_none(),
         }
     }
 }

@@ -132,13 +132,23 @@ async fn a_notification_publishes_before_the_next_poll_also_after_the_listener_w
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Pgpool-II"]
 async fn by_default_a_commit_wakes_the_relay_long_before_its_next_poll() {
+    check_wake_up("").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Pgpool-II"]
+async fn a_commit_also_wakes_a_relay_that_has_only_the_connections_of_a_worker() {
+    check_wake_up("store.server_connections = 4").await;
+}
+
+async fn check_wake_up(settings: &str) {
     let deployment = Deployment::on_sqlite(Broker::Embedded);
     let schema = &deployment.name;
     // Unlike the usual server, this one allows no prepared transactions.
     let url = environment("CONSIGN_TEST_PGPOOL_PRIMARY_URL");
     let server = Sql::Postgres(PgPool::connect_lazy(&url).unwrap());
     deployment.write_config(&format!(
-        "store = {{ url = '{url}', schema = '{schema}' }}\nrelay.poll_min_milliseconds = 30000\n\
+        "store.url = '{url}'\nstore.schema = '{schema}'\n{settings}\nrelay.poll_min_milliseconds = 30000\n\
          route = [{{ event_type = '*', destination = 'main' }}]\n\
          [destination.main]\ntype = 'embedded'\npath = 'queues.db'\nqueue = [{{ name = 'all', bindings = ['#'] }}]"
     ));

@@ -16,7 +16,7 @@ use consign_store::{Outbox, mysql, postgres, sqlite};
 
 use super::servers::login_key;
 use super::{Shard, Store, operator_outbox, outbox_to_look};
-use crate::{Config, ConnectionUrl, Database, OutboxConfig, Secret, StoreConfig, Tls, Written};
+use crate::{Config, ConnectionUrl, Database, OutboxConfig, Secret, Sharing, StoreConfig, Tls, Written};
 
 /// Which databases must be reachable when a store is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub async fn open_store_to(config: &Config, reach: Reach) -> anyhow::Result<Stor
     let bound = config.store.server_connections;
     let bounds_one_database = config.store.states_server_connections && !has_shards(config);
     let servers = Arc::new(if bounds_one_database {
-        Servers::for_one_login(bound, config.relay.listen_channel.is_some())
+        Servers::for_one_login(bound, config.relay.listen_channel.is_some() || Sharing::of(config).may_sleep)
     } else {
         Servers::new(bound)
     });

@@ -112,9 +112,7 @@ impl Store {
     ) -> Option<Finding> {
         let limit = usize::try_from(identity.connections_max?).ok()?;
         let databases = server.logins.len();
-        let is_postgres =
-            config.store.database.server_url().is_some_and(crate::url::ConnectionUrl::is_postgres);
-        let may_sleep = is_postgres && !server.is_pooled && crate::Sharing::of(config).may_sleep;
+        let may_sleep = !server.is_pooled && crate::Sharing::of(config).may_sleep;
         let listeners = if config.relay.listen_channel.is_some() { databases } else { may_sleep.into() };
         let pool_size = config.store.connections as usize;
         let handlers = if server.has_home && config.consumes() { pool_size } else { 0 };

@@ -67,7 +67,8 @@ impl Shop {
         let outbox = self.idle_outbox(server).await;
         let wake_ups = Arc::new(AtomicU32::new(0));
         let mut following = JoinSet::new();
-        let (followed, counter) = (outbox.clone(), Arc::clone(&wake_ups));
+        let followed = outbox.clone();
+        let counter = Arc::clone(&wake_ups);
         following.spawn(async move {
             followed.follow_changes(|| _ = counter.fetch_add(1, Ordering::SeqCst)).await;
         });
