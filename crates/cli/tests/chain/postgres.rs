@@ -150,7 +150,7 @@ async fn check_wake_up(settings: &str) {
     deployment.write_config(&format!(
         "store.url = '{url}'\nstore.schema = '{schema}'\n{settings}\nrelay.poll_min_milliseconds = 30000\n\
          route = [{{ event_type = '*', destination = 'main' }}]\n\
-         [destination.main]\ntype = 'embedded'\npath = 'queues.db'\nqueue = [{{ name = 'all', bindings = ['#'] }}]"
+         [destination.main]\ntype = 'embedded'\npath = 'queues.db'\nqueue = [{{ name = 'all', bindings = ['T'] }}]"
     ));
     run_command(&["migrate"], &deployment.config).assert_success();
     run_command(&["topology", "apply"], &deployment.config).assert_success();
