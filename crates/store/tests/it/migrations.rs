@@ -14,14 +14,14 @@ on!(mysql, mariadb, postgres, sqlite:
     comparison_columns_are_added_once,
 );
 
-/// Returns the number of statements that create the outbox table, the marker table and consign's internal tables.
+/// Returns the number of tables: the outbox table, the marker table and consign's internal tables.
+fn table_count(place: Place) -> usize {
+    if place == Place::File { 11 } else { 13 }
+}
+
+/// Returns the number of statements that create those tables in an empty database, and the outbox's trigger.
 fn steps(place: Place) -> usize {
-    match place {
-        Place::File => 11,
-        Place::Server(_) => 13,
-        // The further one adds the outbox's trigger.
-        Place::Postgres => 14,
-    }
+    table_count(place) + usize::from(place == Place::Postgres)
 }
 
 /// Returns the names of all tables: once per column on a server, and together with the indexes on SQLite.
@@ -45,7 +45,7 @@ async fn a_plan_changes_nothing_and_an_applied_one_leaves_nothing_to_do(place: P
     assert_eq!(schema.apply().await, Ok(plan));
     let mut tables = table_names(&site).await;
     tables.dedup();
-    assert!(place == Place::File || tables.len() == steps(place), "{tables:?}");
+    assert!(place == Place::File || tables.len() == table_count(place), "{tables:?}");
     assert_eq!(schema.plan().await, Ok(vec![]));
     assert_eq!(site.schema(Json).await.apply().await, Ok(vec![]));
 }
@@ -58,7 +58,7 @@ async fn concurrent_migrations_do_not_collide(place: Place) {
     let mut applied = in_parallel(migrations).await;
 
     applied.sort_unstable();
-    assert_eq!(applied, [0, 0, 0, steps(place)], "each statement must run once");
+    assert_eq!(applied, [0, 0, 0, table_count(place)], "each statement must run once");
 }
 
 async fn an_unrelated_table_is_rejected(place: Place) {
