@@ -42,13 +42,9 @@ use selection::{Filter, OLDER_SERVERS, Selection, Test};
 use servers::Servers;
 use summary::Summary;
 
-/// Longer than the deadlines inside the tests, whose failures say what the test was waiting for.
+/// For a test, or a case of pytest. Longer than the deadlines inside them, whose failures say what the test was waiting for.
 const TEST_TIMEOUT: Duration = Duration::from_mins(10);
-/// The timeout of each part of a pytest suite, and that of the torture.
-const SUITE_TIMEOUT: Duration = Duration::from_mins(30);
-/// With `--full`, the suites have more variants, and share the machine with more tests. On two cores, that of the clients
-/// can then need more than an hour.
-const FULL_SUITE_TIMEOUT: Duration = Duration::from_hours(2);
+const TORTURE_TIMEOUT: Duration = Duration::from_mins(30);
 /// The number of tests that use the shared servers at once. Most of them wait for leases, locks or servers.
 const PARALLEL_TESTS: usize = 6;
 /// The seed is fixed, so that every run injects the same faults.
@@ -329,13 +325,12 @@ fn run_tests(
     let mut early_jobs = Vec::new();
     let mut shared_jobs = Vec::new();
     let mut outage_jobs = Vec::new();
-    let suite_timeout = if options.full { FULL_SUITE_TIMEOUT } else { SUITE_TIMEOUT };
     for suite in pytest::selected(options) {
         let jobs = if suite.runs_first() { &mut early_jobs } else { &mut shared_jobs };
         for &part in pytest::parts(suite.step) {
             let mut command = suite.on_servers(part)?;
             command.envs(&servers.variables);
-            jobs.push(Job::new(suite.step.name(), part.name, command, suite_timeout));
+            jobs.push(Job::new(suite.step.name(), part.name, command, TEST_TIMEOUT));
         }
     }
     for test in tests {
@@ -407,7 +402,7 @@ fn run_promises(site: &Site, is_full: bool) -> Result<()> {
 fn run_torture(site: &Site, arguments: &[&str]) -> Result<()> {
     let mut torture = torture::command(&site.isolated())?;
     torture.args(arguments).env(FLUSH, "never");
-    runner::run_with_timeout(&mut torture, SUITE_TIMEOUT).map(drop)
+    runner::run_with_timeout(&mut torture, TORTURE_TIMEOUT, None).map(drop)
 }
 
 pub fn succeeds(command: &mut Command) -> Result<()> {

@@ -37,7 +37,7 @@ pub struct Part {
 }
 
 /// Returns the parts of a step's suite, which run side by side. One process would need as long for the clients as all other
-/// tests need together, and would reach its timeout on a slow machine.
+/// tests need together.
 pub fn parts(step: Step) -> &'static [Part] {
     if step == Step::Clients {
         &[

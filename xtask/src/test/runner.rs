@@ -71,7 +71,7 @@ impl Job {
         let started = Instant::now();
         let outcome = File::create(&log).context("cannot create the test's log").and_then(|file| {
             command.stdin(Stdio::null()).stderr(file.try_clone()?).stdout(file);
-            run_with_timeout(&mut command, timeout)
+            run_with_timeout(&mut command, timeout, Some(&case_log))
         });
         let took = started.elapsed();
         let variables_read =
@@ -138,7 +138,14 @@ pub fn run(
 }
 
 /// Runs a command that must succeed, and returns its CPU time. After `timeout`, kills it and its descendants.
-pub fn run_with_timeout(command: &mut Command, timeout: Duration) -> Result<Duration> {
+///
+/// The time begins again if `case_log` has grown meanwhile. A suite's duration depends on the machine and on the tests
+/// beside it, so only a case that does not end shows a hang.
+pub fn run_with_timeout(
+    command: &mut Command,
+    timeout: Duration,
+    case_log: Option<&Path>,
+) -> Result<Duration> {
     let mut child =
         command.spawn().with_context(|| format!("cannot run {}", command.get_program().display()))?;
     let pid = Pid::from_child(&child);
@@ -148,7 +155,16 @@ pub fn run_with_timeout(command: &mut Command, timeout: Duration) -> Result<Dura
         let _ = waitid(WaitId::Pid(pid), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT);
         let _ = exited.send(());
     });
-    let timed_out = exit.recv_timeout(timeout).is_err();
+    let logged_bytes = || case_log.and_then(|path| fs::metadata(path).ok()).map_or(0, |file| file.len());
+    let timed_out = loop {
+        let before = logged_bytes();
+        if exit.recv_timeout(timeout).is_ok() {
+            break false;
+        }
+        if logged_bytes() == before {
+            break true;
+        }
+    };
     if timed_out {
         // Without /proc, only the process itself can be found.
         let _ = Leader::of(child.id()).and_then(|leader| leader.signal_all(Signal::KILL));
@@ -189,6 +205,22 @@ mod tests {
             "test a ... FAILED\n\nthread 'a' (7) panicked at a.rs:1:1:\ntimed out\n\nfailures:\n    a\n";
 
         assert_eq!(first_panic(output), "thread 'a' (7) panicked at a.rs:1:1:\ntimed out");
+    }
+
+    #[test]
+    fn a_suite_outlasts_its_timeout_until_a_case_hangs() {
+        const TIMEOUT: Duration = Duration::from_secs(2);
+        let case_log = std::env::temp_dir().join(format!("consign-cases-{}", std::process::id()));
+        let mut suite = Command::new("sh");
+        suite.args(["-c", r#"echo case > "$0"; exec sleep 600"#]).arg(&case_log);
+        let started = Instant::now();
+
+        let outcome = run_with_timeout(&mut suite, TIMEOUT, Some(&case_log));
+
+        // A shell that was stalled for the whole timeout has logged no case.
+        let periods = 1 + u32::from(fs::remove_file(case_log).is_ok());
+        assert!(outcome.unwrap_err().to_string().starts_with("timed out"));
+        assert!(started.elapsed() >= periods * TIMEOUT);
     }
 
     #[test]
