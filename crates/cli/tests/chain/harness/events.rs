@@ -91,6 +91,12 @@ impl Deployment {
         self.eventually(Duration::from_mins(1), "the leases have expired", passed).await;
     }
 
+    /// Gives all markers the time of the latest event. `trace` distrusts a marker that is some seconds older than its event.
+    pub async fn redate_markers(&self) {
+        self.run("UPDATE consumed_operation SET applied_at = (SELECT MAX(created_at) FROM outbox_event)")
+            .await;
+    }
+
     /// Inserts orders 1 to `orders` as events `e-1` and so on that were sent and applied 90 days ago. Each awarded 10
     /// points to user 7.
     pub async fn insert_history(&self, orders: u32) {

@@ -114,6 +114,7 @@ async fn keys_that_the_services_own_loop_has_applied_need_no_push_and_no_event()
         )
         .await;
     deployment.insert_event("e-1", "Billed", "{}").await;
+    deployment.redate_markers().await;
 
     run_command(&["run", "--until-idle"], &deployment.config).assert_success();
 

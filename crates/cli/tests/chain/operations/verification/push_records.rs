@@ -71,6 +71,7 @@ async fn a_new_marker_table_stays_verified_with_many_markers(deployment: Deploym
         .unwrapped()
         .assert_stdout(0, &["pushes without a marker: 1"]);
     drain(run).await;
+    deployment.redate_markers().await;
     assert_traced(&deployment, "e-1", 0, &["done, applied by points-award"]);
     assert_traced(&deployment, "e-2", 0, &["nothing is pending", "a duplicate or was lost"]);
 
@@ -89,6 +90,7 @@ async fn an_existing_table_without_the_index_is_a_warning_until_its_statement_ha
     until_idle(&deployment).await;
     pay_and_mark(&deployment, 1).await;
     until(&deployment, |line| line["matched"] == 1).await;
+    deployment.redate_markers().await;
     assert_traced(&deployment, "e-1", 0, &["done, applied by points-award"]);
 
     add_old_markers(&deployment).await;
@@ -132,6 +134,7 @@ async fn a_push_to_a_named_destination_is_traced_in_the_handlers_table(deploymen
     pay(&deployment, 1..=2).await;
 
     drain(run).await;
+    deployment.redate_markers().await;
     assert_traced(&deployment, "e-1", 0, &["done, applied by points-award"]);
     assert_traced(&deployment, "e-2", 0, &["nothing is pending", "table has no row"]);
 }

@@ -64,6 +64,7 @@ async fn a_duplicate_names_its_original_and_a_lost_effect_is_missing_and_repaire
     send(&deployment, "again", &encoded, "duplicate").await;
     send(&deployment, "ignored", "", "skipped").await;
     send(&deployment, "lost", "sale:44", "applied").await;
+    deployment.redate_markers().await;
 
     until(&deployment, |line| line["result"] == "verified" && line["matched"] == 4).await;
     assert!(!lists_problem(&deployment.config, "events-unverified"));
