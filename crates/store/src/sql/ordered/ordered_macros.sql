@@ -71,6 +71,7 @@ X'{hex}'
 -- Lookups in `idx_aggregate`, where the first entry of a status is the earliest. The redundant sort by aggregate_id makes both
 -- MySQL and MariaDB read that index in order. The hints prevent a scan of all SENDING or DEAD rows per row.
 
+-- @define without_prefetch(row)
 -- @define head_of(of)
 @earliest_new({of}, 1, TRUE)
 -- @define chain_of(of, limit)
@@ -78,14 +79,17 @@ X'{hex}'
 -- @define earliest_new(of, limit, condition)
 SELECT entry."event_id" AS event_id FROM "outbox_event" AS entry @force_index("idx_aggregate")
     WHERE @same_aggregate(entry, {of}) AND entry."status" = 'NEW' AND {condition}
+        @without_prefetch(entry)
     ORDER BY entry."aggregate_id", @aggregate_order(entry)
     LIMIT {limit}
 -- @define has_sending_row(of)
 EXISTS (SELECT 1 FROM "outbox_event" AS sending @force_index("idx_aggregate")
-    WHERE @same_aggregate(sending, {of}) AND sending."status" = 'SENDING')
+    WHERE @same_aggregate(sending, {of}) AND sending."status" = 'SENDING'
+        @without_prefetch(sending))
 -- @define follows_dead(of, row)
 EXISTS (SELECT 1 FROM "outbox_event" AS dead @force_index("idx_aggregate")
-    WHERE @same_aggregate(dead, {of}) AND dead."status" = 'DEAD' AND @is_dead_before(dead, {row}) AND @is_in_order(dead))
+    WHERE @same_aggregate(dead, {of}) AND dead."status" = 'DEAD' AND @is_dead_before(dead, {row}) AND @is_in_order(dead)
+        @without_prefetch(dead))
 
 -- The aggregate type of the first row with this status among the pushes of the same consumer and aggregate id.
 
