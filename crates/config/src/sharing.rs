@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use consign_core::relay::Order;
+
 use crate::{Config, ConnectionUrl};
 
 /// From this number of outboxes on, they are polled together, and commands and pages show only the worst.
@@ -17,7 +19,7 @@ pub struct Sharing {
     pub held_bytes: Option<usize>,
     /// Set if one shared task polls the idle outboxes. Each relay then uses this longer interval as its `poll_max`.
     pub own_poll_max: Option<Duration>,
-    /// Whether a relay may keep a connection on which its outbox's trigger wakes it. With several outboxes, that would be
+    /// Whether a relay may keep a connection on which its outbox's trigger wakes it, in ordered mode. With several outboxes, that would be
     /// too many connections, and a `listen_channel` has one already.
     pub may_sleep: bool,
 }
@@ -38,7 +40,8 @@ impl Sharing {
             own_poll_max: polls_together.then_some(Duration::from_secs(30)),
             may_sleep: is_postgres
                 && has_spare_connection
-                && outboxes == 1
+                && matches!(&config.outboxes[..], [only] if only.source.is_none())
+                && config.relay.settings.order != Order::Pipelined
                 && config.relay.listen_channel.is_none(),
         }
     }
