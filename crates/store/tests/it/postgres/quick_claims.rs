@@ -81,7 +81,9 @@ async fn a_trigger_that_undoes_a_claim_is_noticed_although_it_is_newer_than_the_
 
     let claimed = outbox.claim(request_with_bytes(9, 1 << 20)).await;
 
-    assert!(!claimed.is_ok_and(|claimed| !claimed.claims.is_empty()));
+    assert!(claimed.unwrap().claims.is_empty());
+    let rejected = outbox.outbox().rejected_rows();
+    assert!(format!("{rejected:?}").contains("check the table's triggers"), "{rejected:?}");
 }
 
 #[tokio::test]
