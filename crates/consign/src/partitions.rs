@@ -50,8 +50,8 @@ pub trait Partitioned: Send + Sync {
 /// rows already block their own aggregates, and other aggregates need not wait.
 ///
 /// If none of the `destinations` is available for a whole `lease`, the partitions are left to other relays
-/// until one recovers. A failed renewal is safe: the relay keeps its partitions until their lease expires,
-/// and claims nothing afterwards.
+/// until one recovers. A failed renewal is safe: the order holds if another relay takes the same partitions, and a
+/// leader claims nothing once its lease has expired.
 pub async fn keep<O: Partitioned, D: Destination>(
     outbox: String,
     store: Arc<O>,

@@ -1,4 +1,5 @@
-//! Model M3, ordered mode: two relays publish the events of one aggregate in one partition.
+//! Model M3, ordered mode: two relays publish the events of one aggregate. Partitions are left out,
+//! because both relays may believe that they hold the same one.
 //!
 //! | Action or guard | Production code |
 //! |---|---|
@@ -16,19 +17,14 @@
 //! | `FailureCuts`, `DeathCuts` | Retry, Release, and Dead with `block` release the later events of the chain |
 //! | `Settle`, `SettleToken` | `settle_*.sql`, one row at a time; `Settled::Fenced` cuts the chain |
 //! | `Sweep` | `sweep_return.sql` and `sweep_dead.sql`, one row at a time |
-//! | `Take`, `Give`, `PartitionLease` | `partition_lock.sql`, `partition_take.sql`, `partition_give.sql` (`store/src/outbox/order/share.rs`) |
-//! | `PartitionFence` | `partition_held.sql` and the token comparison in `PartitionFence::lock_held_partitions` |
-//! | `PartitionLock` | `LOCK IN SHARE MODE` in `partition_held.sql`: no partition changes owner during a claim |
 //! | `SettleSlowly`, `ReceiveReply` | the relay claims again while the reply to a settle is in transit |
 //!
 //! Production settles a batch per transaction. The model settles one row, which only allows more
 //! interleavings, and a claim may take any number of rows. Not modelled: several aggregates (which share only
 //! the relays), suspected poison messages, exact due times, and replays.
 //!
-//! The model shows two things. Publishes always *start* in order, but a skipped or discarded event may still
-//! be in transit and arrive after later events. And with partitions, no other relay can run between `Plan`
-//! and `Lock`, so the row locks matter only without partitions (`partitions = 0`, SQLite). Both setups are
-//! checked.
+//! The model shows that publishes always *start* in order, but a skipped or discarded event may still
+//! be in transit and arrive after later events.
 
 mod state;
 mod step;
@@ -63,12 +59,6 @@ crate::guards::guards! {
     LeaseCheck,
     /// A settle requires the row's lease token.
     SettleToken,
-    /// A relay claims only from partitions that it holds.
-    PartitionFence,
-    /// A partition cannot change owner during a claim.
-    PartitionLock,
-    /// A partition can be taken only after its lease has expired.
-    PartitionLease,
 }
 
 /// Whether a DEAD row blocks later events or is skipped.
@@ -84,8 +74,6 @@ pub struct Bounds {
     /// Number of events in the aggregate, at most three.
     pub events: usize,
     pub on_dead: OnDead,
-    /// Whether a relay must hold the partition to claim.
-    pub partition: bool,
     pub attempts_max: u8,
     pub faults: Faults,
     /// Whether to merge states that differ only in the numbering of relays.
@@ -144,16 +132,6 @@ impl Model for Chain {
                 state.broken != Some(Broken::OutsideLease)
             }),
         ];
-        if self.bounds.partition {
-            properties.extend([
-                Property::always("only the current owner of the partition claims", |_, state: &State| {
-                    state.broken != Some(Broken::NotOwner)
-                }),
-                Property::always("a partition is taken only after its lease expired", |_, state: &State| {
-                    state.broken != Some(Broken::Stolen)
-                }),
-            ]);
-        }
         properties.extend(self.situations());
         properties
     }
@@ -185,6 +163,10 @@ impl Chain {
                     })
                 },
             ),
+            Property::sometimes("two claims select the same row", |_, state: &State| {
+                let [left, right] = &state.relays;
+                left.plan.iter().any(|event| right.plan.contains(event))
+            }),
             Property::sometimes("a settle is about to be fenced", |_, state: &State| {
                 state.relays.iter().any(|relay| {
                     relay
@@ -219,22 +201,6 @@ impl Chain {
                     })
                 },
             ));
-        }
-        if self.bounds.partition {
-            situations.push(Property::sometimes(
-                "the partition changes owner while a publish is in flight",
-                |_, state: &State| {
-                    (0..2).any(|relay| {
-                        state.partition.owner == Some(1 - relay)
-                            && state.relays[relay].flights.iter().any(|flight| flight.held.claim != 0)
-                    })
-                },
-            ));
-        } else {
-            situations.push(Property::sometimes("two claims select the same row", |_, state: &State| {
-                let [left, right] = &state.relays;
-                left.plan.iter().any(|event| right.plan.contains(event))
-            }));
         }
         if self.bounds.faults.operations > 0 || self.bounds.on_dead == OnDead::Skip {
             situations.push(Property::sometimes(

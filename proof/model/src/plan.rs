@@ -35,7 +35,7 @@ pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelRe
         add(lease_steps("lease-steps", LEASE_TEST));
         add(inbox("inbox", 1, INBOX_TEST));
         for (id, on_dead) in [("chain-block", OnDead::Block), ("chain-skip", OnDead::Skip)] {
-            let bounds = chain_bounds(on_dead, false, CHAIN_SLOW);
+            let bounds = chain_bounds(on_dead, CHAIN_SLOW);
             add(chain(id, chain::Bounds { events: 2, ..bounds }));
         }
         return reports;
@@ -47,11 +47,8 @@ pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelRe
     add(inbox("inbox", 2, if full { INBOX_FULL } else { INBOX }));
     add(inbox("inbox-purge", 1, INBOX_PURGE));
     let chain_faults = if full { CHAIN_FULL } else { CHAIN };
-    let unshared_faults = if full { CHAIN } else { CHAIN_UNSHARED };
-    add(chain("chain-block", chain_bounds(OnDead::Block, true, chain_faults)));
-    add(chain("chain-skip", chain_bounds(OnDead::Skip, true, chain_faults)));
-    add(chain("chain-unshared-block", chain_bounds(OnDead::Block, false, unshared_faults)));
-    add(chain("chain-unshared-skip", chain_bounds(OnDead::Skip, false, unshared_faults)));
+    add(chain("chain-block", chain_bounds(OnDead::Block, chain_faults)));
+    add(chain("chain-skip", chain_bounds(OnDead::Skip, chain_faults)));
     add(check_back(CHECK_BACK));
     add(ownership(OWNER));
     add(append_only(if full { 12 } else { 6 }));
@@ -78,11 +75,9 @@ pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
         add(mutant("inbox", format!("{guard:?}"), &Inbox { bounds, removed: Some(guard) }));
     }
     for &guard in chain::Guard::ALL {
-        // These guards matter only without partitions, where another relay can run between plan and lock.
-        let alone = matches!(guard, chain::Guard::LockedRowsAreNew | chain::Guard::UnbrokenChain);
         // This violation needs a requeue, so that an event is claimed while its settle reply is pending.
         let faults = if guard == chain::Guard::HeadOfThisClaim { CHAIN_REQUEUE } else { CHAIN };
-        let bounds = chain_bounds(OnDead::Block, !alone, faults);
+        let bounds = chain_bounds(OnDead::Block, faults);
         let bounds = chain::Bounds { symmetry: false, ..bounds };
         add(mutant("chain", format!("{guard:?}"), &Chain { bounds, removed: Some(guard) }));
     }
@@ -199,28 +194,18 @@ fn inbox(id: &'static str, keys: usize, faults: inbox::Faults) -> ModelReport {
     with_trace(report, &Inbox { bounds: inbox::Bounds { symmetry: false, ..bounds }, removed: None })
 }
 
-const CHAIN: chain::Faults = chain::Faults {
-    crashes: 1,
-    expiries: 1,
-    unknown: 1,
-    unanswered: 1,
-    slow: 0,
-    handovers: 1,
-    operations: 0,
-};
-
-/// Without partitions, two claims can overlap, which needs only a few faults.
-const CHAIN_UNSHARED: chain::Faults = chain::Faults { crashes: 0, unanswered: 0, handovers: 0, ..CHAIN };
+const CHAIN: chain::Faults =
+    chain::Faults { crashes: 1, expiries: 1, unknown: 1, unanswered: 1, slow: 0, operations: 0 };
 
 /// Allows the reply to a settle to arrive after the next claim.
-const CHAIN_SLOW: chain::Faults = chain::Faults { slow: 1, ..CHAIN_UNSHARED };
+const CHAIN_SLOW: chain::Faults = chain::Faults { slow: 1, crashes: 0, unanswered: 0, ..CHAIN };
 
 const CHAIN_REQUEUE: chain::Faults = chain::Faults { expiries: 0, unknown: 0, operations: 1, ..CHAIN_SLOW };
 
 const CHAIN_FULL: chain::Faults = chain::Faults { operations: 1, ..CHAIN };
 
-fn chain_bounds(on_dead: OnDead, partition: bool, faults: chain::Faults) -> chain::Bounds {
-    chain::Bounds { events: 3, on_dead, partition, attempts_max: 2, faults, symmetry: true }
+fn chain_bounds(on_dead: OnDead, faults: chain::Faults) -> chain::Bounds {
+    chain::Bounds { events: 3, on_dead, attempts_max: 2, faults, symmetry: true }
 }
 
 fn chain(id: &'static str, bounds: chain::Bounds) -> ModelReport {
@@ -229,7 +214,6 @@ fn chain(id: &'static str, bounds: chain::Bounds) -> ModelReport {
         "relays": 2,
         "aggregates": 1,
         "events": bounds.events,
-        "partitions": u8::from(bounds.partition),
         "on_dead": if bounds.on_dead == OnDead::Block { "block" } else { "skip" },
         "attempts_max": bounds.attempts_max,
         "crashes": faults.crashes,
@@ -237,7 +221,6 @@ fn chain(id: &'static str, bounds: chain::Bounds) -> ModelReport {
         "unknown_outcomes": faults.unknown,
         "lost_commit_replies": faults.unanswered,
         "slow_commit_replies": faults.slow,
-        "partition_handovers": if bounds.partition { faults.handovers } else { 0 },
         "operator_actions": faults.operations,
     });
     let report = every_state(id, bounds_json, &Chain { bounds, removed: None });

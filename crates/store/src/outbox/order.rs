@@ -23,8 +23,6 @@
 //!   lease is nearly over. Events that it had already sent may arrive twice, as always.
 //! - *An operator requeues a DEAD row.* It becomes the head again. Under [`DeadHead::Skip`], later rows may
 //!   have been published.
-//! - *A partition changes hands.* Claims read their partitions under a shared lock, so that happens only
-//!   between claims.
 //!
 //! If a producer appends events of one aggregate in overlapping transactions, their order is undefined. A row
 //! that commits late with an earlier `sequence` is published when it becomes visible.

@@ -10,7 +10,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -83,7 +83,7 @@ struct OrderedState {
     standing_by: AtomicBool,
 }
 
-/// The partitions that this relay last acquired. Each claim verifies them against the table.
+/// The partitions that this relay last acquired.
 #[derive(Clone, Debug, Default)]
 struct HeldPartitions {
     relay: String,
@@ -176,10 +176,8 @@ impl<D: Backend> OrderedOutbox<D> {
     ) -> Result<Claimed, StoreError> {
         self.finish_start().await?;
         let settings = self.shared.settings;
-        // The claim's transaction uses the fence to check which partitions the relay still holds.
-        let fence = (settings.partitions > 0)
-            .then(|| partition::PartitionFence::new(self.outbox.mapping(), settings.partitions, self.held()));
-        if request.limit == 0 || fence.as_ref().is_some_and(partition::PartitionFence::is_empty) {
+        let partitions = self.held().restriction(settings.partitions);
+        if request.limit == 0 || partitions.as_ref().is_some_and(String::is_empty) {
             return Ok(Claimed::default());
         }
         let prepared = self.outbox.prepared().await?;
@@ -195,7 +193,7 @@ impl<D: Backend> OrderedOutbox<D> {
             prepared,
             statements,
             settings,
-            fence,
+            partitions,
             leader_token,
             has_large_rows,
             watch,
@@ -237,8 +235,8 @@ impl<D: Backend> OrderedOutbox<D> {
         self.outbox.store().driver().follow_changes(self.outbox.mapping().table(), &relay).await;
     }
 
-    fn held(&self) -> HeldPartitions {
-        self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    fn held(&self) -> MutexGuard<'_, HeldPartitions> {
+        self.shared.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn statements(&self) -> Result<Arc<OrderedStatements>, StoreError> {

@@ -1,4 +1,4 @@
-//! The state of the chain model: the rows of one aggregate, two relays and one partition.
+//! The state of the chain model: the rows of one aggregate, and two relays.
 
 /// Maximum number of events.
 pub const EVENTS: usize = 3;
@@ -80,8 +80,6 @@ pub struct Answer {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Relay {
-    /// Whether the relay knows the token under which it owns the partition.
-    pub knows: bool,
     /// The events that the relay's open claim transaction has selected.
     pub plan: Vec<usize>,
     /// Whether the relay has a chain for the aggregate (`Chains::followers`).
@@ -97,14 +95,6 @@ pub struct Relay {
     pub answer: Option<Answer>,
 }
 
-/// The partition's row in the database.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Partition {
-    pub owner: Option<usize>,
-    /// Whether `lease_until` is in the future.
-    pub live: bool,
-}
-
 /// The number of times each fault may occur.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Faults {
@@ -118,8 +108,6 @@ pub struct Faults {
     pub unanswered: u8,
     /// Delayed settle replies.
     pub slow: u8,
-    /// Partition leases that expire or are released.
-    pub handovers: u8,
     /// Requeues and discards by an operator.
     pub operations: u8,
 }
@@ -137,10 +125,6 @@ pub enum Broken {
     IllegalTransition,
     /// A publish started without a valid lease.
     OutsideLease,
-    /// A relay claimed without holding the partition.
-    NotOwner,
-    /// A partition was taken while its lease was valid.
-    Stolen,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -148,14 +132,13 @@ pub struct State {
     /// The rows, in aggregate order.
     pub rows: [Row; EVENTS],
     pub relays: [Relay; 2],
-    pub partition: Partition,
     /// The remaining fault budget.
     pub left: Faults,
     pub broken: Option<Broken>,
 }
 
 impl State {
-    /// Returns the initial state, with no claims and no partition owner.
+    /// Returns the initial state, with no claims.
     pub fn new(faults: Faults) -> Self {
         let row = Row {
             status: Status::New,
@@ -167,13 +150,7 @@ impl State {
             late: 0,
             was_dead: false,
         };
-        Self {
-            rows: [row; EVENTS],
-            relays: [Relay::default(), Relay::default()],
-            partition: Partition::default(),
-            left: faults,
-            broken: None,
-        }
+        Self { rows: [row; EVENTS], relays: [Relay::default(), Relay::default()], left: faults, broken: None }
     }
 
     /// Returns every claimed row that a relay holds.
@@ -213,7 +190,6 @@ impl State {
     pub fn representative(self) -> Self {
         let mut other = self.clone();
         other.relays.swap(0, 1);
-        other.partition.owner = other.partition.owner.map(|owner| 1 - owner);
         self.min(other)
     }
 }

@@ -5,15 +5,7 @@ use super::{Chain, Guard, OnDead};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
-    /// A relay acquires the partition.
-    Take { relay: usize },
-    /// A relay acquires the partition, but the reply is lost.
-    TakeUnanswered { relay: usize },
-    /// A relay releases the partition.
-    Give { relay: usize },
-    /// The partition owner's lease expires.
-    PartitionExpires,
-    /// A claim checks the partition and selects this number of rows.
+    /// A claim selects this number of rows.
     Plan { relay: usize, rows: usize },
     /// The claim locks and marks the selected rows that are still available, and commits.
     Lock { relay: usize },
@@ -61,11 +53,7 @@ impl Chain {
             return;
         }
         for relay in 0..2 {
-            self.offer_partition(state, relay, actions);
             self.offer_relay(state, relay, actions);
-        }
-        if state.partition.live && state.left.handovers > 0 {
-            actions.push(Action::PartitionExpires);
         }
         for event in 0..self.bounds.events {
             let row = &state.rows[event];
@@ -89,28 +77,6 @@ impl Chain {
         }
     }
 
-    fn offer_partition(&self, state: &State, relay: usize, actions: &mut Vec<Action>) {
-        if !self.bounds.partition {
-            return;
-        }
-        let partition = state.partition;
-        // A claim holds a shared lock on the partition until it commits.
-        if state.relays.iter().any(|relay| !relay.plan.is_empty()) && !self.lacks(Guard::PartitionLock) {
-            return;
-        }
-        let mine = partition.owner == Some(relay);
-        let is_free = !partition.live || partition.owner.is_none() || mine && !state.relays[relay].knows;
-        if is_free || self.lacks(Guard::PartitionLease) && !mine {
-            actions.push(Action::Take { relay });
-            if state.left.unanswered > 0 {
-                actions.push(Action::TakeUnanswered { relay });
-            }
-        }
-        if mine && state.relays[relay].knows && state.left.handovers > 0 {
-            actions.push(Action::Give { relay });
-        }
-    }
-
     fn offer_relay(&self, state: &State, number: usize, actions: &mut Vec<Action>) {
         let relay = &state.relays[number];
         let settles = !relay.settlements.is_empty() || relay.answer.is_some();
@@ -119,11 +85,8 @@ impl Chain {
             actions.push(Action::Crash { relay: number });
         }
         if relay.plan.is_empty() {
-            let owns = state.partition.owner == Some(number) && state.partition.live && relay.knows;
-            if owns || !self.bounds.partition || self.lacks(Guard::PartitionFence) {
-                for rows in 1..=self.ready(state).len() {
-                    actions.push(Action::Plan { relay: number, rows });
-                }
+            for rows in 1..=self.ready(state).len() {
+                actions.push(Action::Plan { relay: number, rows });
             }
         } else {
             actions.push(Action::Lock { relay: number });
@@ -182,22 +145,6 @@ impl Chain {
     pub(super) fn act(&self, state: &State, action: Action) -> State {
         let mut next = state.clone();
         match action {
-            Action::Take { relay } => take(&mut next, relay),
-            Action::TakeUnanswered { relay } => {
-                next.left.unanswered -= 1;
-                take(&mut next, relay);
-                next.relays[relay].knows = false;
-            }
-            Action::Give { relay } => {
-                next.left.handovers -= 1;
-                next.partition.owner = None;
-                next.partition.live = false;
-                next.relays[relay].knows = false;
-            }
-            Action::PartitionExpires => {
-                next.left.handovers -= 1;
-                next.partition.live = false;
-            }
             Action::Plan { relay, rows } => {
                 let mut plan = self.ready(&next);
                 plan.truncate(rows);
@@ -286,10 +233,6 @@ impl Chain {
     /// Locks and marks the selected rows, and returns those that were claimed.
     fn lock(&self, next: &mut State, relay: usize) -> Vec<Held> {
         let plan = std::mem::take(&mut next.relays[relay].plan);
-        let owns = next.partition.owner == Some(relay) && next.relays[relay].knows;
-        if self.bounds.partition && !owns {
-            next.broken = Some(Broken::NotOwner);
-        }
         let claim = 1 + next.rows.iter().map(|row| row.claim).max().unwrap_or(0);
         // Choose a token above all tokens in use.
         let claim = claim.max(1 + u8::try_from(EVENTS).expect("EVENTS fits into a u8"));
@@ -442,16 +385,6 @@ fn target_status(to: To) -> Status {
         To::Retry | To::Release => Status::New,
         To::Dead => Status::Dead,
     }
-}
-
-fn take(next: &mut State, relay: usize) {
-    if next.partition.live && next.partition.owner == Some(1 - relay) {
-        next.broken = Some(Broken::Stolen);
-    }
-    next.partition.owner = Some(relay);
-    next.partition.live = true;
-    next.relays[relay].knows = true;
-    next.relays[1 - relay].knows = false;
 }
 
 fn expire(next: &mut State, event: usize) {

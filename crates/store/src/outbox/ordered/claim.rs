@@ -23,7 +23,6 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use super::followers::{FollowerWatch, SHORT_DELAY_MAX};
-use super::partition::PartitionFence;
 use super::quick::QUICK_ROWS_MAX;
 use super::{ChainStatements, OrderedStatements};
 use crate::driver::database::{Database, Purpose};
@@ -57,8 +56,8 @@ pub(super) struct OrderedClaim {
     pub(super) prepared: Arc<Prepared>,
     pub(super) statements: Arc<OrderedStatements>,
     pub(super) settings: OrderSettings,
-    /// The relay's partitions; `None` if partitions are not used.
-    pub(super) fence: Option<PartitionFence>,
+    /// The relay's partitions as a comma-separated list; `None` if the claim may take any aggregate.
+    pub(super) partitions: Option<String>,
     /// The leader's lease, if the outbox is the retry table of a source table.
     pub(super) leader_token: Option<u128>,
     /// A page normally has more rows than the claim takes, in case some are blocked. If this is set it has no more,
@@ -95,15 +94,6 @@ impl OrderedClaim {
         skipped: &BTreeSet<String>,
         request: &ClaimRequest,
     ) -> Result<Claimed, UnitError> {
-        // Lock the partitions that the relay still holds. `None` means that the claim may take any aggregate.
-        let partitions = match &self.fence {
-            None => None,
-            Some(fence) => match fence.lock_held_partitions(session).await? {
-                held if held.is_empty() => return Ok(Claimed::default()),
-                held => fence.restriction(&held),
-            },
-        };
-
         // Without locks, read a page of due rows and the chains of their aggregates, and choose the rows.
         let quotas = request.quotas.as_deref();
         let wakes_followers =
@@ -119,7 +109,7 @@ impl OrderedClaim {
         if self.has_large_rows {
             limits.page = limits.rows;
         }
-        let mut page = self.page(session, partitions.as_deref(), limits, skipped.len()).await?;
+        let mut page = self.page(session, limits, skipped.len()).await?;
         page.retain(|row| !skipped.contains(&row.head));
         page.truncate(limits.page);
         let full = page.len() >= limits.page;
@@ -306,15 +296,15 @@ impl OrderedClaim {
         Ok(behind.len())
     }
 
-    /// Reads a page of due rows and `extra` more. `partitions` is a comma-separated list, or `None` for all.
+    /// Reads a page of due rows and `extra` more.
     async fn page(
         &self,
         session: &mut Session<'_>,
-        partitions: Option<&str>,
         limits: Limits<'_>,
         extra: usize,
     ) -> Result<Vec<Waiting>, UnitError> {
         let statements = &*self.statements;
+        let partitions = self.partitions.as_deref();
         let is_shared = partitions.is_some();
         let limit = u32::try_from(limits.page + extra).unwrap_or(u32::MAX);
         let bind = |select: Query| {

@@ -1,11 +1,10 @@
 //! Leases on partitions, which distribute the aggregates of an outbox among its relays.
 //!
 //! Each relay repeats one transaction: it records in `consign_relay` that it is alive, locks the outbox's
-//! rows in `consign_partition`, and takes or releases partitions until it has its share. Every claim then
-//! checks, through a [`PartitionFence`], which partitions the relay still holds.
+//! rows in `consign_partition`, and takes or releases partitions until it has its share. A claim trusts
+//! the result of the last such transaction, because the order also holds if two relays claim from one partition.
 
 use std::collections::BTreeSet;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -22,11 +21,11 @@ use crate::driver::unit::UnitError;
 use crate::outbox::order::share::{Holder, Rebalance, Slot, rebalance};
 use crate::outbox::order::{Holdings, OrderSettings};
 use crate::sql::{
-    File, PARTITION_GIVE, PARTITION_HELD, PARTITION_INSERT, PARTITION_LOCK, PARTITION_RENEW, PARTITION_TAKE,
-    RELAY_LEAVE, RELAY_LIVE, RELAY_SEEN,
+    File, PARTITION_GIVE, PARTITION_INSERT, PARTITION_LOCK, PARTITION_RENEW, PARTITION_TAKE, RELAY_LEAVE,
+    RELAY_LIVE, RELAY_SEEN,
 };
 use crate::table::mapping::{Identifier, OutboxMapping};
-use crate::table::numbers::{count, micros};
+use crate::table::numbers::micros;
 
 /// Identifies the rows of one outbox in `consign_partition` and `consign_relay`.
 #[derive(Clone, Debug)]
@@ -69,7 +68,7 @@ impl<D: Backend> OrderedOutbox<D> {
     /// partitions are released at once: their in-flight rows are SENDING, which blocks those aggregates for
     /// the next holder.
     ///
-    /// After an error, the relay keeps its partitions until their leases expire.
+    /// After an error, the relay keeps its partitions.
     pub async fn hold_partitions(&self, relay: &str, lease: Duration) -> Result<Holdings, StoreError> {
         let partitions = self.settings().partitions;
         if partitions == 0 {
@@ -80,7 +79,7 @@ impl<D: Backend> OrderedOutbox<D> {
         }
         self.finish_start().await?;
         let key = OutboxKey::new(self.outbox.mapping(), partitions);
-        let before = self.held();
+        let before = self.held().clone();
         let known = if before.relay == relay { before.clone() } else { HeldPartitions::default() };
         let held = HeldPartitions { relay: relay.into(), ..known };
         let work = self.outbox.store().transact(Purpose::Settle, move |session| {
@@ -94,16 +93,15 @@ impl<D: Backend> OrderedOutbox<D> {
             gone: u16::try_from(gone).unwrap_or(u16::MAX),
             relays,
         };
-        *self.shared.held.lock().unwrap_or_else(PoisonError::into_inner) = held;
+        *self.held() = held;
         Ok(holdings)
     }
 
     /// Releases all partitions and deregisters the relay, so that other relays need not wait for its leases
     /// to expire. The relay claims nothing afterwards, even after an error. The call can then be repeated.
     pub async fn release_partitions(&self) -> Result<(), StoreError> {
-        let held = || self.shared.held.lock().unwrap_or_else(PoisonError::into_inner);
-        held().tokens.clear();
-        let relay = held().relay.clone();
+        self.held().tokens.clear();
+        let relay = self.held().relay.clone();
         if relay.is_empty() {
             return Ok(());
         }
@@ -120,7 +118,7 @@ impl<D: Backend> OrderedOutbox<D> {
             .boxed()
         });
         leaving.await?;
-        *held() = HeldPartitions::default();
+        *self.held() = HeldPartitions::default();
         Ok(())
     }
 }
@@ -204,58 +202,10 @@ impl OutboxKey {
     }
 }
 
-/// Verifies a relay's partitions at the start of a claim.
-#[derive(Debug)]
-pub(super) struct PartitionFence {
-    key: OutboxKey,
-    held: HeldPartitions,
-}
-
-impl PartitionFence {
-    pub(super) fn new(mapping: &OutboxMapping, partitions: u16, held: HeldPartitions) -> Self {
-        Self { key: OutboxKey::new(mapping, partitions), held }
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.held.tokens.is_empty()
-    }
-
-    /// Returns the partitions that the relay still holds, and locks them until the claim ends.
-    pub(super) async fn lock_held_partitions(
-        &self,
-        session: &mut Session<'_>,
-    ) -> Result<Vec<u16>, UnitError> {
-        let select = self.key.query(session, PARTITION_HELD).set("relay", &self.held.relay);
-        let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
-        let mut held = Vec::with_capacity(rows.len());
-        for row in &rows {
-            let number = u16::try_from(count(row.get(0)?)).unwrap_or(u16::MAX);
-            let token: Option<String> = row.get(1)?;
-            if token.is_some() && self.held.tokens.get(&number) == token.as_ref() {
-                held.push(number);
-            }
-        }
-        Ok(held)
-    }
-
-    /// Sets the parameters with which a quick claim checks the leases. It takes no lock, because the order holds
-    /// without one.
-    pub(super) fn bind(&self, statement: Query) -> Query {
-        statement
-            .set("partitioned", &self.key.outbox)
-            .set("partition_count", self.key.partitions)
-            .set("relay", &self.held.relay)
-            .set("held_partitions", self.held.tokens.len() as u64)
-    }
-
-    /// Returns the [`Self::restriction`] to the partitions that the relay last acquired.
-    pub(super) fn own_restriction(&self) -> Option<String> {
-        self.restriction(&self.held.tokens.keys().copied().collect::<Vec<_>>())
-    }
-
-    /// Formats the partitions as a parameter of the claim query; `None` if the relay holds all of them.
-    pub(super) fn restriction(&self, held: &[u16]) -> Option<String> {
-        let numbers = || held.iter().map(u16::to_string).collect::<Vec<_>>().join(",");
-        (held.len() < usize::from(self.key.partitions)).then(numbers)
+impl HeldPartitions {
+    /// Formats the partitions as a parameter of a claim; `None` if they are all of the `total`.
+    pub(super) fn restriction(&self, total: u16) -> Option<String> {
+        let numbers = || self.tokens.keys().map(u16::to_string).collect::<Vec<_>>().join(",");
+        (self.tokens.len() < usize::from(total)).then(numbers)
     }
 }

@@ -72,7 +72,7 @@ impl<'c> QuickClaim<'c> {
         outbox: &'c OutboxState,
         request: &'c ClaimRequest,
     ) -> Option<Self> {
-        let OrderedClaim { prepared, statements, fence, .. } = claim;
+        let OrderedClaim { prepared, statements, partitions, .. } = claim;
         let claims = statements.quick.as_ref().filter(|claims| claims.is_promising())?;
         let quotas = request.quotas.as_deref();
         if claim.leader_token.is_some() || claim.has_large_rows || quotas.is_some_and(Quotas::is_filtered) {
@@ -83,7 +83,6 @@ impl<'c> QuickClaim<'c> {
         let rows = rows.min(request.limit as usize).min(QUICK_ROWS_MAX);
         let payload_bytes_max = prepared.payload_bytes_max.min(request.bytes_max.checked_div(rows)? as u64);
 
-        let partitions = fence.as_ref().and_then(super::partition::PartitionFence::own_restriction);
         let reads_records = outbox.record_lookups.can_join_claim(prepared);
         let flags = [
             (Flag::SHARED, partitions.is_some()),
@@ -92,10 +91,7 @@ impl<'c> QuickClaim<'c> {
         ];
         let variant = flags.iter().fold(0, |number, (_, is_set)| 2 * number + usize::from(*is_set));
         let text = claims.variants[variant].get_or_init(|| {
-            let fixed = [
-                (Flag::WITHOUT_LEADER, prepared.leader_lease.is_some()),
-                (Flag::WITH_PARTITIONS, fence.is_some()),
-            ];
+            let fixed = [(Flag::WITHOUT_LEADER, prepared.leader_lease.is_some())];
             statements.render(prepared, ORDERED_QUICK, &[&flags[..], &fixed].concat())
         });
 
@@ -109,14 +105,11 @@ impl<'c> QuickClaim<'c> {
             .cases("lanes", lanes.map(|lane| lane.as_bytes().to_vec()))
             .set("followers_within", micros(followers_within))
             .set("outbox", prepared.leader_lease.as_ref().map(|lease| &lease.outbox))
+            .set("partition_count", claim.settings.partitions)
             .set("partitions", partitions.as_deref())
             .set("prefix", prepared.ids.prefix())
             .set("token", request.token().to_hex())
             .set("lease", micros(request.length));
-        let statement = match fence {
-            Some(fence) => fence.bind(statement),
-            None => statement,
-        };
 
         // Nothing wakes a relay that gains partitions, or whose followers are due for another check.
         let may_sleep =

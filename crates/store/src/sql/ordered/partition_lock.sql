@@ -1,5 +1,5 @@
 -- Purpose: locks and returns all partitions of an outbox, for rebalancing.
--- Locks: the rows by primary key ascending, so that rebalances run one at a time and never during a claim.
+-- Locks: the rows by primary key ascending, so that rebalances run one at a time.
 -- Index: primary key.
 SELECT "partition_number" AS partition_number,
     "relay" AS relay,

@@ -31,8 +31,6 @@ WITH page AS MATERIALIZED (
     SELECT due_rows, head_rows, wait_micros AS next_due_micros,
         CASE WHEN NOT is_whole OR wait_micros <= :followers_within THEN FALSE WHEN head_rows = 0 THEN TRUE ELSE are_healthy
 -- ? without_leader: AND @has_no_leader
--- ? with_partitions: AND :held_partitions = (SELECT count(*) FROM "consign_partition" AS held WHERE held."outbox" = :partitioned
--- ? with_partitions:     AND held."partition_count" = :partition_count AND held."relay" = :relay AND held."lease_until" > @now)
         END AS is_simple,
         CASE WHEN due_rows = 0 THEN
             (SELECT TRUE FROM "outbox_event" WHERE "status" = 'SENDING' ORDER BY "available_at" LIMIT 1) IS NULL
