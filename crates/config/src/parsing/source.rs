@@ -46,11 +46,15 @@ impl<'a> ParsedText<'a> {
 
         let (root, errors) = DeTable::parse_recoverable(text);
         if !errors.is_empty() {
-            let problems = errors.iter().map(|error| Problem {
-                // An error at the very end has the offset that otherwise stands for the first variable.
-                place: source.line_at(error.span().map_or(0, |span| span.start)),
-                key: String::new(),
-                text: format!("not valid TOML: {}", error.message()),
+            let problems = errors.iter().map(|error| {
+                let at = error.span().map_or(0, |span| span.start);
+                let hint = lookalike_hint(text, at).unwrap_or_default();
+                Problem {
+                    // An error at the very end has the offset that otherwise stands for the first variable.
+                    place: source.line_at(at),
+                    key: String::new(),
+                    text: format!("not valid TOML: {}{hint}", error.message()),
+                }
             });
             return Err(ConfigError::new(problems.collect()));
         }
@@ -156,6 +160,19 @@ impl<'a> ParsedText<'a> {
             }
         }
     }
+}
+
+/// Names the first space or punctuation mark outside ASCII in the line of the offset `at`. Text that was pasted from a
+/// page, or typed with an input method, has such characters where TOML needs plain ones.
+fn lookalike_hint(text: &str, at: usize) -> Option<String> {
+    let start = text.get(..at)?.rfind('\n').map_or(0, |end| end + 1);
+    let line = text[start..].lines().next()?;
+    let (column, found) = line.chars().enumerate().find(|(_, it)| !it.is_ascii() && !it.is_alphanumeric())?;
+    Some(format!(
+        "; column {} has the character U+{:04X}: if it stands for a space, a quote or another sign, type that in ASCII",
+        column + 1,
+        u32::from(found)
+    ))
 }
 
 fn join(path: &str, key: &str) -> String {

@@ -39,6 +39,20 @@ fn a_toml_syntax_error_names_its_line() {
 }
 
 #[test]
+fn a_toml_syntax_error_names_a_character_that_only_looks_right() {
+    for (line, hint) in [
+        ("url =\u{a0}\"sqlite:a.db\"", "column 6 has the character U+00A0"),
+        ("url = “sqlite:a.db”", "column 7 has the character U+201C"),
+        ("url ＝ \"sqlite:a.db\"", "column 5 has the character U+FF1D"),
+    ] {
+        let error = read(&format!("[store] # —\n{line}\n")).unwrap_err().to_string();
+        assert!(error.contains(hint), "{error}");
+    }
+    let error = read("[store] # —\nurl = \"sqlite:订单.db\n").unwrap_err().to_string();
+    assert!(!error.contains("U+"), "{error}");
+}
+
+#[test]
 fn a_config_without_a_store_says_what_to_write() {
     assert_eq!(
         error_messages(""),
