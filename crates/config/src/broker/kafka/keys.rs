@@ -113,7 +113,7 @@ sections! {
         pub session_timeout_seconds: u64 = 45,
         /// The compressed bytes that one fetch asks a broker for, 4096 to 67108864. More is faster over a
         /// slow network, but needs more [memory](../operations/security.md#memory-limits).
-        /// Default: 16384, which [grows](../guides/kafka.md#consuming) up to 1048576.
+        /// Default: 16384, which grows up to 1048576.
         pub fetch_bytes: Option<u64>,
     }
 }
