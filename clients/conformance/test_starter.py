@@ -307,6 +307,22 @@ def test_service_with_only_listeners_gets_its_marker_table_and_no_relay(empty_si
 
 
 @on_postgres
+def test_last_failure_of_a_listener_is_stored_without_its_message(site: Site) -> None:
+    def read_failures() -> list[str]:
+        select = f"SELECT facts FROM {site.prefix}consign_process WHERE subject LIKE 'failure %'"
+        return [facts for (facts,) in site.database.rows(select)]
+
+    starter.start(site, {"consign.consumer": "points"}, beans="Annotated$FailingListener")
+
+    site.until("the second failure", lambda: "IllegalStateException" in "".join(read_failures()))
+    (stored,) = read_failures()
+    facts = json.loads(stored.removeprefix("failure "))
+    reason = r"the listener failed at \S+Z \(IllegalStateException at Annotated.java:\d+\)"
+    assert re.fullmatch(reason, facts.pop("reason"))
+    assert (facts, read_marker_count(site)) == ({"inbox": "points", "key": "sale:1", "event_id": "e-1"}, 0)
+
+
+@on_postgres
 @only_postgres
 def test_binary_is_unpacked_from_its_artifact(site: Site) -> None:
     """A script stands for the binary, whose debug build would take long to compress."""

@@ -83,6 +83,12 @@ impl Database {
         Ok(problems)
     }
 
+    /// Returns the facts of the held subjects that match a pattern for LIKE.
+    pub async fn find_held(&self, pattern: &str) -> Result<Vec<String>, StoreError> {
+        let select = query(&Sql::own(self.dialect(), PROCESS_FIND)).set("pattern", pattern);
+        self.list(select, |row: &Row| row.get("facts")).await
+    }
+
     /// Returns every subject that is currently held, with its facts.
     pub async fn held(&self) -> Result<Vec<(String, String)>, StoreError> {
         let select = query(&Sql::own(self.dialect(), PROCESS_SELECT)).set("limit", SUBJECTS_MAX);

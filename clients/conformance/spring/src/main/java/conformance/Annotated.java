@@ -5,6 +5,7 @@ import consign.outbox.ConsignTask;
 import consign.outbox.Inbox;
 import consign.outbox.Job;
 import consign.outbox.Message;
+import consign.outbox.OnceKey;
 import consign.outbox.SpringStore;
 import consign.outbox.Testing;
 import java.util.List;
@@ -37,6 +38,23 @@ final class Annotated {
             if (amount < 0) {
                 throw new ArithmeticException();
             }
+        }
+    }
+
+    /** Fails twice on one message, and keeps the JVM alive until the test ends it. */
+    record FailingListener(Inbox inbox) implements ApplicationRunner {
+        @Override
+        public void run(ApplicationArguments arguments) throws InterruptedException {
+            for (boolean isFirst : List.of(true, false)) {
+                try {
+                    inbox.once(OnceKey.of("sale:1").withEventId("e-1"), () -> {
+                        throw isFirst ? new ArithmeticException() : new IllegalStateException("a payload's value");
+                    });
+                } catch (ArithmeticException | IllegalStateException expected) {
+                    continue;
+                }
+            }
+            Thread.currentThread().join();
         }
     }
 

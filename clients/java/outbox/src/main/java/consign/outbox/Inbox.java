@@ -84,6 +84,8 @@ public final class Inbox {
     private final Failures failures;
     private final Runs runs;
     private volatile Hook hook;
+    /** Null unless the starter has asked for them. */
+    private volatile ListenerFailures listenerFailures;
 
     /** Takes the name of the {@code [[consumer]]} in consign's config, which has up to 57 characters. */
     public Inbox(String name, Store store) {
@@ -274,11 +276,22 @@ public final class Inbox {
                     key.values == null ? null : Json.sha256(Json.canonical(Json.parse(store.write(key.values))));
                 var marker =
                     new Marker(name, Key.check(key.text), checkId(key.eventId), fingerprint, null, false, null);
-                return hasRun(markers.apply(connection, marker, isJoined, () -> guard(connection, "once()", task)));
+                try {
+                    return hasRun(markers.apply(connection, marker, isJoined, () -> guard(connection, "once()", task)));
+                } catch (Exception error) {
+                    if (listenerFailures != null) {
+                        listenerFailures.record(connection, marker, error);
+                    }
+                    throw error;
+                }
             });
         } catch (Exception error) {
             throw Inbox.<E>rethrow(error);
         }
+    }
+
+    void storeListenerFailures() {
+        listenerFailures = new ListenerFailures(name, store, options.storesErrorMessages);
     }
 
     /** The compiler cannot see that only the declared exceptions pass through a transaction. */

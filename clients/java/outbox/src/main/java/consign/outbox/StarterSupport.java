@@ -25,6 +25,11 @@ public final class StarterSupport {
         return inbox.hasHook();
     }
 
+    /** Makes the inbox store why {@code once} has failed, for {@code consign trace}. */
+    public static void storeListenerFailures(Inbox inbox) {
+        inbox.storeListenerFailures();
+    }
+
     public static Store storeOf(Inbox inbox) {
         return inbox.store();
     }

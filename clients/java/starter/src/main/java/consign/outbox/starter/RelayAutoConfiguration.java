@@ -1,12 +1,16 @@
 package consign.outbox.starter;
 
+import consign.outbox.Inbox;
+import consign.outbox.StarterSupport;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.ApplicationArguments;
 import org.springframework.boot.actuate.health.Health;
 import org.springframework.boot.actuate.health.HealthIndicator;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
@@ -25,6 +29,20 @@ public class RelayAutoConfiguration {
     ConsignRelay consignRelay(ConfigurableListableBeanFactory beans, Environment environment,
             ConsignProperties properties) {
         return new ConsignRelay(() -> Application.inspect(beans, environment, properties), properties.enabled());
+    }
+
+    @Bean
+    @ConditionalOnProperty(name = "consign.enabled", matchIfMissing = true)
+    static BeanPostProcessor consignListenerFailures() {
+        return new BeanPostProcessor() {
+            @Override
+            public Object postProcessAfterInitialization(Object bean, String name) {
+                if (bean instanceof Inbox inbox) {
+                    StarterSupport.storeListenerFailures(inbox);
+                }
+                return bean;
+            }
+        };
     }
 
     @Bean
