@@ -60,6 +60,15 @@ def test_each_order_earns_its_points_and_one_text(tmp_path: Path) -> None:
         until_account(120, 2)
         assert (shop.count_logged("text to user 7: 100 points"), shop.count_logged("text to user")) == (1, 2)
 
+        shop.points.execute("RENAME TABLE account TO hidden")
+        shop.run(pay.replace("orderId=1", "orderId=3"))
+        failures = "SELECT 1 FROM consign_process WHERE facts LIKE '%error 1146%'"
+        shop.processes.until("the failure", lambda: shop.points.rows(failures), [(1,)])
+        until_sent()
+        assert "the listener failed at" in shop.run(trace.replace("--aggregate 1", "--aggregate 3"), 3)
+        shop.points.execute("RENAME TABLE hidden TO account")
+        until_account(220, 3)
+
         shop.services.close()
         # The starter creates the tables in a test, even without the property.
         for properties in tmp_path.glob("*/src/main/resources/application.properties"):

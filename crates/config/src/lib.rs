@@ -187,7 +187,7 @@ impl Config {
     /// Returns whether the config needs the marker table: for its consumers, or for the handler of a consumer without a
     /// queue, in which the client packages store their markers.
     pub fn needs_markers(&self) -> bool {
-        self.consumes() || self.direct_consumers().next().is_some() || !self.inbox.other_names.is_empty()
+        self.has_inbox() || self.direct_consumers().next().is_some() || !self.inbox.other_names.is_empty()
     }
 
     /// Returns the names under which the consumers and their handlers store markers. The `push_to` handler behind a
@@ -216,6 +216,12 @@ impl Config {
     /// Returns whether the config has consumers that read a queue.
     pub const fn consumes(&self) -> bool {
         !self.consumers.is_empty()
+    }
+
+    /// Returns whether the config needs the tables of consumers. If it has no outbox, it gets the tables for monitoring
+    /// only with them.
+    pub fn has_inbox(&self) -> bool {
+        !(self.produces() && self.consumers.iter().all(ConsumerConfig::keeps_records_elsewhere))
     }
 }
 

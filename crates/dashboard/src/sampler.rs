@@ -553,7 +553,7 @@ async fn count_open(
     inbox: &Inbox,
     consumers: &[String],
 ) -> Result<Vec<Option<f64>>, StoreError> {
-    if !config.consumes() {
+    if !config.has_inbox() {
         // `migrate` has not created the tables, but the readiness check still needs an answer from the database.
         return database_time(inbox.database()).await.map(|_| Vec::new());
     }

@@ -137,7 +137,7 @@ impl IdleCheck {
             }
             record(format!("queue {:?}", queue.name), "dead letter", queue.depth().await);
         }
-        if config.consumes() {
+        if config.has_inbox() {
             match async { anyhow::Ok(store.inbox(config)?.open_deliveries().await?) }.await {
                 Ok(all) => {
                     for open in all.iter().filter(|it| it.kind != "parked" && is_own(config, &it.consumer)) {
@@ -255,7 +255,7 @@ async fn count_lost_partitions(config: &Config, consumer: &ConsumerConfig) -> an
 }
 
 async fn read_parked(config: &Config, store: &Store) -> anyhow::Result<Vec<String>> {
-    if !config.consumes() {
+    if !config.has_inbox() {
         return Ok(Vec::new());
     }
     let messages = store.inbox(config)?.parked_messages(SAMPLED_MAX).await?;

@@ -290,7 +290,7 @@ async fn read_inbox(
 ) -> anyhow::Result<InboxStatus> {
     let tables = store.inbox(config)?;
     let mut lacks_markers = false;
-    if config.consumes() {
+    if config.has_inbox() {
         match probe_markers(&tables).await {
             // The probe reads no row, so the table is locked, and consumers wait too.
             Err(StoreError::Contended(_)) => notes.timed_out("inbox", &["markers"]),
@@ -308,7 +308,7 @@ async fn read_inbox(
         ("consign_dead_delivery", lacks(inbox.dead_deliveries, "dead_deliveries")),
         ("consign_parked_delivery", lacks(inbox.parked, "parked_deliveries")),
     ] {
-        if config.consumes() && is_absent_or_hidden {
+        if config.has_inbox() && is_absent_or_hidden {
             let lookup = check_not_hidden(&store.home, Identifier::table(table)?).await;
             if lookup.is_ok() && config.own_consumers().next().is_some() {
                 notes.problems.push(RuntimeProblem::absent_table(table));

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! `search`, `by_id`, `cancelled`, `keys`, `other_names`, `duplicates` and `history` find the events. `sending`, `judge`, `applied`, `marker_age`,
-//! `provider`, `push`, `task` and `handler` interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
+//! `provider`, `push`, `task`, `handler` and `listener` interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
 //! sums them up. `links` has the records that the lines refer to. `reception` and `turns` judge many events at once, for lists.
 //!
 //! A report has *facts*, each with the strength of its evidence, and *gaps*, which say what is unknown and why. A
@@ -39,6 +39,7 @@ pub mod history;
 pub(crate) mod judge;
 mod keys;
 pub mod links;
+mod listener;
 mod marker_age;
 mod other_names;
 mod provider;
@@ -359,7 +360,16 @@ async fn trace_consumer(
     journey: Journey<'_>,
     position: Option<Position>,
 ) -> (Report, Option<String>) {
-    let (mut message, operation) = receiver.read(event, outbox_header(&sender.config, &sender.outbox.name));
+    let mut report = Report::default();
+    let mut lines = TraceLines::about(places.owner(&receiver.name), journey.event_id, &mut report);
+    let (mut message, mut operation) =
+        receiver.read(event, outbox_header(&sender.config, &sender.outbox.name));
+    if let Some(operation) = operation.as_mut().ok().filter(|_| journey.copies != BrokerCopies::None)
+        && let Some(key) = Box::pin(listener::find_own_key(&mut lines, places, sender, event, receiver)).await
+    {
+        operation.key = key;
+    }
+
     let to = Addressee {
         name: &receiver.name,
         queue: &receiver.consumer.queue,
@@ -370,8 +380,6 @@ async fn trace_consumer(
         operation: &operation,
     };
 
-    let mut report = Report::default();
-    let mut lines = TraceLines::about(places.owner(&receiver.name), journey.event_id, &mut report);
     if receiver.consumer.is_external()
         && !receiver.config.keeps_records(receiver.consumer.consumer.name())
         && journey.copies != BrokerCopies::None
@@ -423,6 +431,7 @@ async fn trace_consumer(
 
     judge::effect(&mut lines, journey, to, &answer);
     if judge::should_query_queue(journey, to, &answer) {
+        Box::pin(listener::report_failure(&mut lines, receiver, to, journey.event_id)).await;
         let queue_info = look_in_queue(receiver, journey.event_id, position).await;
         judge::whereabouts(&mut lines, to, &queue_info);
     }

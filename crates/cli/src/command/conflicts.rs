@@ -123,7 +123,7 @@ async fn list(config: &Config, list: &List) -> anyhow::Result<Exit> {
 
     let found = store.inbox(config)?.conflicts(&filter).await;
     // A service without consumers need not have the table of conflicts.
-    let mut conflicts = of_half(config.consumes(), found.map_err(Into::into))?;
+    let mut conflicts = of_half(config.has_inbox(), found.map_err(Into::into))?;
     let limit = usize::try_from(list.limit).unwrap_or(usize::MAX);
     let more = conflicts.len() > limit;
     conflicts.truncate(limit);

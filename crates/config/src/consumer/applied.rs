@@ -49,6 +49,12 @@ impl ConsumerConfig {
         let ConsumerRecords { are_kept, applied, .. } = &self.records;
         self.is_external() && (!are_kept || applied.as_ref().is_some_and(|it| it.database.is_some()))
     }
+
+    /// Returns whether the consumer writes to none of consign's tables in this service's database.
+    pub fn keeps_records_elsewhere(&self) -> bool {
+        let has_own_table = self.records.applied.as_ref().is_some_and(|it| it.table.is_some());
+        self.is_other_service() || self.is_external() && has_own_table
+    }
 }
 
 impl Config {

@@ -116,7 +116,9 @@ impl ChartWindow {
             slots: slots.cloned().collect(),
             now,
             has_relays: visit.config.publishes() || is_recorded(RELAY_COLUMNS),
-            has_consumers: visit.config.needs_markers() || is_recorded(CONSUMER_COLUMNS),
+            has_consumers: visit.config.consumes()
+                || visit.config.needs_markers()
+                || is_recorded(CONSUMER_COLUMNS),
         }
     }
 

@@ -28,7 +28,7 @@ pub async fn list(visit: &Visit<'_>) -> PageResult {
     let store = visit.store(None).await?;
     let found = store.inbox(visit.config)?.conflicts(&filter).await;
     // A service without consumers need not have the table of conflicts.
-    let conflicts = of_half(visit.config.consumes(), found.map_err(Into::into))?;
+    let conflicts = of_half(visit.config.has_inbox(), found.map_err(Into::into))?;
     let earlier = conflicts::applied_earlier(&store.inbox(visit.config)?, &conflicts).await?;
     let times = LocalTimes::read(&store.home, conflicts.iter().map(|it| &*it.last_seen_at)).await;
     let rows = conflicts.iter().map(|conflict| {
@@ -54,7 +54,7 @@ pub async fn list(visit: &Visit<'_>) -> PageResult {
 pub async fn show(visit: &Visit<'_>) -> PageResult {
     let store = visit.store(None).await?;
     let found = store.inbox(visit.config)?.conflict(visit.parse_subject()?).await;
-    let found = of_half(visit.config.consumes(), found.map_err(Into::into))?;
+    let found = of_half(visit.config.has_inbox(), found.map_err(Into::into))?;
     let conflict = found.ok_or_else(|| visit.not_found())?;
     let stored = [&*conflict.last_seen_at, conflict.resolved_at.as_deref().unwrap_or_default()];
     let times = LocalTimes::read(&store.home, stored).await;

@@ -77,7 +77,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup, selected: &[Lett
         let criteria = filter::read_criteria(visit, None, "DEAD").await?;
         let inbox = visit.store(None).await?.inbox(config)?;
         let page = note_missing_table(
-            config.consumes(),
+            config.has_inbox(),
             inbox.find_dead(&criteria, after.unwrap_or(0), SHOWN).await,
             &mut failures,
         )?;
@@ -363,7 +363,7 @@ pub async fn show_delivery(visit: &Visit<'_>) -> PageResult {
 async fn render_delivery(visit: &Visit<'_>, notice_on_top: &Markup, number: i64) -> PageResult {
     let found = visit.store(None).await?.inbox(visit.config)?.dead_delivery(number).await;
     // A service without consumers need not have the table.
-    let found = of_half(visit.config.consumes(), found.map_err(Into::into))?;
+    let found = of_half(visit.config.has_inbox(), found.map_err(Into::into))?;
     let dead = found.ok_or_else(|| visit.not_found())?;
     let time = LocalTimes::print(&visit.store(None).await?.home, &dead.last_seen_at).await;
     let id = LetterId::Delivery(number);

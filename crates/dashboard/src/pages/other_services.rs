@@ -57,7 +57,7 @@ pub fn render_scope(visit: &Visit<'_>, list: RecordList, is_empty: bool) -> Mark
             } @else {
                 p.notice {
                     (none_here)
-                    (visit.say(" This config has no consumer, so look in the services that read its events.", "本配置没有消费者，请到消费这些事件的服务中查看。"))
+                    (visit.say(" This config runs no consumer, so look in the services that read its events.", "本配置不运行消费者，请到消费这些事件的服务中查看。"))
                 }
             }
         }

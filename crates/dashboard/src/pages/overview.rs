@@ -46,7 +46,7 @@ pub fn show(visit: &Visit<'_>) -> HttpReply {
         h2 { (visit.say("Now", "当前")) }
         div.steps {
             @if visit.config.produces() { (render_outboxes(visit, &figures)) (render_destinations(visit, &figures)) }
-            @if visit.config.needs_markers() { (render_consumers(visit, &figures)) }
+            @if visit.config.consumes() || visit.config.needs_markers() { (render_consumers(visit, &figures)) }
         }
         (flow::render_other_queues(visit, &figures))
         (equivalent_command(visit, &["status"]))

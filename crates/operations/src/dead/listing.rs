@@ -155,7 +155,7 @@ impl Filters {
                     self.list_events(store, config, limit, &mut outbox_errors).await,
                 ),
                 LetterSide::Inbox => of_half(
-                    is_selected || config.consumes(),
+                    is_selected || config.has_inbox(),
                     self.list_deliveries(store, config, limit, &mut outbox_errors).await,
                 ),
             };

@@ -5,6 +5,7 @@ use crate::harness::child::DEBUG_LOG;
 use crate::harness::command::{run_command, run_trace, run_with_variables, set_up};
 use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
+use crate::web::Client;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
@@ -168,4 +169,113 @@ async fn two_queues_of_one_inbox_are_checked_against_its_markers() {
     run_command(&["trace", "e-2"], &deployment.config).assert_stdout(0, &["revoke:1 was applied"]);
     let checks = reconcile(&deployment, "--grace 0s", 0)["checks"].take();
     assert_eq!(lines(&checks, &["name"]), ["award", "revoke"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_marker_with_the_events_id_proves_nothing_if_two_queues_of_its_inbox_get_the_event() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let consumer = |name: &str| {
+        format!(
+            "[[consumer]]\nname = '{name}'\nsource = 'bus'\nqueue = '{name}'\nexternal = true\napplied.inbox = 'points'\n"
+        )
+    };
+    let bus = "inbox.other_names = ['points']\n[destination.bus]\ntype = 'embedded'\npath = 'queue.db'\n\
+               queue = [{ name = 'award', bindings = ['*'] }, { name = 'count', bindings = ['*'] }]\n\
+               [[route]]\nevent_type = '*'\ndestination = 'bus'\n";
+    let store = format!("store.url = '{}'\n", deployment.store_url());
+    deployment.write_config(&[&store, bus, &consumer("award"), &consumer("count")].concat());
+    set_up(&deployment.config);
+    deployment.insert_event("e-1", "OrderPaid", "{}").await;
+
+    deployment
+        .run(
+            "UPDATE outbox_event SET status = 'SENT';
+             INSERT INTO consumed_operation (consumer_name, business_key, event_id) VALUES ('points', 'award:1', 'e-1')",
+        )
+        .await;
+
+    let traced = run_command(&["trace", "e-1"], &deployment.config).unwrapped();
+    traced.assert_stdout(3, &["another queue of the inbox gets this event too"]);
+    assert!(!traced.mentions("was applied"), "{}", traced.stdout);
+}
+
+/// Writes the config of a producer whose only consumer, `points`, is a listener with its markers in `theirs`.
+fn publish_to_listener(ours: &Deployment, theirs: &Deployment) {
+    ours.write_config(&format!(
+        "{}[destination.bus]\ntype = 'embedded'\npath = 'queue.db'\nqueue = [{{ name = 'points', bindings = ['*'] }}]\n\
+         [[route]]\nevent_type = '*'\ndestination = 'bus'\n[reconcile]\nwork_folder = 'work'\n\
+         [[consumer]]\nname = 'points'\nsource = 'bus'\nqueue = 'points'\nexternal = true\napplied.database = 'points'\n\
+         [database.points]\nurl = '{}'\n",
+        base_config(&ours.store_url()),
+        theirs.store_url()
+    ));
+    set_up(&ours.config);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_producer_needs_no_consumer_tables_and_traces_the_failure_of_a_listener() {
+    let theirs = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    theirs.write_config(&format!("{}[inbox]\nother_names = ['points']", base_config(&theirs.store_url())));
+    run_command(&["migrate"], &theirs.config).assert_success();
+    let ours = Deployment::on_sqlite(Broker::Embedded);
+    publish_to_listener(&ours, &theirs);
+    let consumer_tables =
+        "SELECT COUNT(*) FROM sqlite_master WHERE name IN ('consumed_operation', 'consign_conflict',
+        'consign_dead_delivery', 'consign_parked_delivery', 'consign_progress')";
+    assert_eq!(ours.number(consumer_tables).await, 0);
+    let run = Child::monitored("run", &ours.config, &[]);
+    for event in ["applied", "failed", "waiting"] {
+        ours.insert_event(event, "OrderPaid", "{}").await;
+    }
+    ours.until_sent(WAIT_LIMIT, 3).await;
+
+    let failure = |slot: u8, inbox: &str, event: &str| {
+        let facts = serde_json::json!({ "inbox": inbox, "key": "k", "event_id": event, "reason": "the listener failed (E)" });
+        format!("('failure {inbox} {slot}', '', now() + INTERVAL '1 day', 'failure {facts}')")
+    };
+    let failures =
+        [failure(1, "points", "applied"), failure(2, "points", "failed"), failure(3, "other", "waiting")];
+    theirs.run(&format!("INSERT INTO consign_process VALUES {}", failures.join(", "))).await;
+    let marker = "(consumer_name, business_key, event_id) VALUES ('points', 'order:1', 'applied')";
+    theirs.run(&format!("INSERT INTO consumed_operation {marker}")).await;
+
+    for (event, code, has_failed) in [("applied", 0, false), ("failed", 3, true), ("waiting", 3, false)] {
+        let traced = run_command(&["trace", event], &ours.config).unwrapped();
+        assert_eq!(
+            (traced.code, traced.mentions("the listener failed (E)")),
+            (code, has_failed),
+            "{}",
+            traced.stdout
+        );
+    }
+    for command in [
+        "status",
+        "doctor",
+        "dead list",
+        "conflicts list",
+        "trace unknown",
+        "trace --aggregate 1",
+        "reconcile",
+        "replay --aggregate 1 --dry-run",
+    ] {
+        let ended = run_command(&command.split(' ').collect::<Vec<_>>(), &ours.config);
+        let is_clean =
+            matches!(ended.code, 0 | 3) && !ended.mentions("no such table") && !ended.mentions("migrate");
+        assert!(is_clean, "{command}: {}{}", ended.stdout, ended.stderr);
+    }
+    let client = Client::of(&run).await;
+    for page in [
+        "/",
+        "/events?status=SENT",
+        "/event?id=failed",
+        "/search?q=k",
+        "/dead",
+        "/conflicts",
+        "/flow",
+        "/doctor",
+    ] {
+        let answer = client.get(page).await;
+        assert!(answer.status() == 200 && !answer.body.contains("no such table"), "{page}: {}", answer.body);
+    }
 }

@@ -177,11 +177,12 @@ fn merge(
     migrations
 }
 
-/// Returns whether a push handler writes its markers to the database of `[store]`.
+/// Returns whether a push handler or a listener writes its markers to the database of `[store]`.
 fn has_handler_markers(config: &Config) -> bool {
     let of_queues = config.push_consumers().map(|it| it.consumer.name());
     let mut names = of_queues.chain(config.direct_consumers().map(|(name, _)| name));
     names.any(|name| config.keeps_records(name) && config.applied(name).is_none())
+        || !config.inbox.other_names.is_empty()
 }
 
 /// Returns the distinct columns used by the consumers' current and earlier comparisons.
