@@ -128,6 +128,10 @@ usage: cargo xtask <command>
         NAME: backlog until_idle emit_many, python node, procrastinate psycopg sqlalchemy sqlalchemy_asyncio django
           psycopg_task graphile pg_boss pg pg_task (delay); delay puts the database 2 ms away
         defaults: 3 rounds, backlogs of 2500 events in Python and 8000 in Node (200-1000000), 255 bytes (50-100000)
+  compare --only spring[/NAME...] [--binary FILE] [--rounds N] [--events N] [--json]
+        drain a backlog to RabbitMQ from a Spring Boot application with consign, namastack-outbox and Spring Modulith
+        NAME: mysql postgres, consign namastack namastack_tuned modulith modulith_tuned
+        defaults: 3 rounds of 20000 events (10000-1000000); it installs clients/java into your Maven repository
   compare --wire [--binary FILE] [--only mysql|postgres] [--json]
         check that Debezium and consign's preset write the same Kafka records for the same rows
 

@@ -5,6 +5,7 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.OptionalInt;
 import java.util.concurrent.Callable;
+import java.util.stream.IntStream;
 
 /**
  * Runs Debezium, a batch poller, job queues and consign in turn on the same servers.
@@ -28,6 +29,7 @@ import java.util.concurrent.Callable;
  *   <li>{@link Wire} compares the Kafka records of both relays for the {@link WireRows}.
  *   <li>{@link Workers} runs the rounds of {@code --only worker}, which has its own {@link WorkerOptions}. A
  *       {@link WorkerRun} measures one {@link Worker}, and {@link WorkerPrograms} installs them.
+ *   <li>{@link SpringOutboxes} runs those of {@code --only spring}. A {@link SpringRun} measures a {@link SpringOutbox}.
  * </ul>
  */
 public final class Main {
@@ -62,12 +64,21 @@ public final class Main {
     }
 
     private static Callable<Boolean> parse(List<String> arguments) {
-        if (WorkerOptions.areSelected(arguments)) {
+        if (selects(arguments, SpringOutboxes.NAME)) {
+            return SpringOutboxes.parse(arguments)::run;
+        }
+        if (selects(arguments, WorkerOptions.NAME)) {
             WorkerOptions options = WorkerOptions.parse(arguments);
             return () -> Workers.run(options);
         }
         Options options = Options.parse(arguments);
         return () -> run(options);
+    }
+
+    private static boolean selects(List<String> arguments, String name) {
+        return IntStream.range(1, arguments.size())
+                .filter(index -> arguments.get(index - 1).equals("--only"))
+                .anyMatch(index -> Options.names(arguments.get(index)).contains(name));
     }
 
     private static boolean run(Options options) throws Exception {

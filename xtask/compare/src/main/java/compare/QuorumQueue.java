@@ -39,6 +39,12 @@ final class QuorumQueue implements Broker {
         channel.queueDeclare(DESTINATION, true, false, false, Map.of("x-queue-type", "quorum"));
     }
 
+    /** Lets the queue receive all messages of a topic exchange, until the next {@link #reset}. */
+    void bind(String exchange) throws IOException {
+        channel.exchangeDeclare(exchange, "topic", true);
+        channel.queueBind(DESTINATION, exchange, "#");
+    }
+
     @Override
     public long unread() throws IOException {
         return channel.messageCount(DESTINATION);

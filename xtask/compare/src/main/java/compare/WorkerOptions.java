@@ -7,7 +7,6 @@ import java.util.Arrays;
 import java.util.Iterator;
 import java.util.List;
 import java.util.OptionalInt;
-import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /** The command line with {@code --only worker}. The usage text is in xtask/src/main.rs. */
@@ -21,7 +20,7 @@ record WorkerOptions(
         List<Workload> workloads,
         List<Worker> workers) {
 
-    private static final String NAME = "worker";
+    static final String NAME = "worker";
     private static final String DELAY = Options.name(Options.Workload.DELAY);
 
     enum Workload {
@@ -34,12 +33,6 @@ record WorkerOptions(
         Workload(Worker... workers) {
             this.workers = List.of(workers);
         }
-    }
-
-    static boolean areSelected(List<String> arguments) {
-        return IntStream.range(1, arguments.size())
-                .filter(index -> arguments.get(index - 1).equals("--only"))
-                .anyMatch(index -> Options.names(arguments.get(index)).contains(NAME));
     }
 
     static WorkerOptions parse(List<String> arguments) {

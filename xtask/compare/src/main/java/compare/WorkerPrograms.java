@@ -13,9 +13,9 @@ final class WorkerPrograms {
     private static final String ADVICE = "this comparison needs Python 3.11 with pip, and Node 20 with npm";
 
     /** The class path starts with {@code target/compare/classes}. */
-    private static final Path OUTPUT =
+    static final Path OUTPUT =
             Path.of(System.getProperty("java.class.path").split(File.pathSeparator)[0]).getParent();
-    private static final Path ROOT = OUTPUT.getParent().getParent();
+    static final Path ROOT = OUTPUT.getParent().getParent();
     private static final Path FOLDER = OUTPUT.resolve("worker");
     private static final Path ENVIRONMENT = FOLDER.resolve("venv");
     private static final String PYTHON = ENVIRONMENT.resolve("bin/python").toString();
