@@ -49,21 +49,19 @@ final class ListenerFailures {
         this.storesMessages = storesMessages;
     }
 
-    /** Runs no statement on the connection. */
+    /** Runs no statement on the connection, and never throws, because the listener must get its own error. */
     void record(Connection connection, Markers.Marker marker, Exception error) {
-        String url;
         try {
-            url = connection.getMetaData().getURL();
-        } catch (SQLException closed) {
-            return;
+            String what = "the listener failed at " + Instant.now().truncatedTo(ChronoUnit.SECONDS);
+            var facts = Map.of("inbox", inbox, "key", marker.key(), "event_id", Objects.toString(marker.eventId(), ""),
+                "reason", Reasons.describe(what, error, storesMessages));
+            var failure = new Failure(connection.getMetaData().getURL(), "failure " + Json.canonical(facts));
+            unwritten.put(Math.floorMod(marker.key().hashCode(), SLOTS), failure);
+            schedule();
+        } catch (SQLException | RuntimeException own) {
+            warnings.warn("consumer %s: cannot describe a listener's failure for `consign trace` (%s)", inbox,
+                Reasons.kind(own));
         }
-
-        String what = "the listener failed at " + Instant.now().truncatedTo(ChronoUnit.SECONDS);
-        var facts = Map.of("inbox", inbox, "key", marker.key(), "event_id", Objects.toString(marker.eventId(), ""),
-            "reason", Reasons.describe(what, error, storesMessages));
-        int slot = Math.floorMod(marker.key().hashCode(), SLOTS);
-        unwritten.put(slot, new Failure(url, "failure " + Json.canonical(facts)));
-        schedule();
     }
 
     private void schedule() {
