@@ -17,7 +17,7 @@ use crate::source_table::{self, SourceTable};
 pub enum Extent {
     /// For this crate's unoptimised tests. Takes seconds and does not reach every situation.
     Test,
-    /// For every change. Takes about a minute.
+    /// For every change. Takes a few minutes.
     Ci,
     /// For manual runs with larger bounds.
     Full,
@@ -46,9 +46,10 @@ pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelRe
     add(lease_steps("lease-pair", if full { LEASE_PAIR_FULL } else { LEASE_PAIR }));
     add(inbox("inbox", 2, if full { INBOX_FULL } else { INBOX }));
     add(inbox("inbox-purge", 1, INBOX_PURGE));
-    let chain_faults = if full { CHAIN_FULL } else { CHAIN };
-    add(chain("chain-block", chain_bounds(OnDead::Block, chain_faults)));
-    add(chain("chain-skip", chain_bounds(OnDead::Skip, chain_faults)));
+    add(chain("chain-block", chain_bounds(OnDead::Block, CHAIN)));
+    add(chain("chain-skip", chain_bounds(OnDead::Skip, CHAIN)));
+    add(chain("chain-operator-block", chain_bounds(OnDead::Block, CHAIN_OPERATOR)));
+    add(chain("chain-operator-skip", chain_bounds(OnDead::Skip, CHAIN_OPERATOR)));
     add(check_back(CHECK_BACK));
     add(ownership(OWNER));
     add(append_only(if full { 12 } else { 6 }));
@@ -202,7 +203,8 @@ const CHAIN_SLOW: chain::Faults = chain::Faults { slow: 1, crashes: 0, unanswere
 
 const CHAIN_REQUEUE: chain::Faults = chain::Faults { expiries: 0, unknown: 0, operations: 1, ..CHAIN_SLOW };
 
-const CHAIN_FULL: chain::Faults = chain::Faults { operations: 1, ..CHAIN };
+/// With all faults beside an operator's action, there would be too many states.
+const CHAIN_OPERATOR: chain::Faults = chain::Faults { operations: 1, crashes: 0, unanswered: 0, ..CHAIN };
 
 fn chain_bounds(on_dead: OnDead, faults: chain::Faults) -> chain::Bounds {
     chain::Bounds { events: 3, on_dead, attempts_max: 2, faults, symmetry: true }
