@@ -78,7 +78,14 @@ impl ClientContext for ConnectionErrors {
     fn log(&self, _: RDKafkaLogLevel, _: &str, _: &str) {}
 
     fn error(&self, error: rdkafka::error::KafkaError, reason: &str) {
-        let code = error.rdkafka_error_code().unwrap_or(Code::Fail);
+        let code = match error.rdkafka_error_code() {
+            // librdkafka has this code also if the connection fails during the handshake, before any password is sent
+            // (`rd_kafka_broker_handle_SaslHandshake`). A broker's own refusal begins with "Broker:".
+            Some(Code::Authentication) if reason.contains("handshake failed: Local: ") => {
+                Code::BrokerTransportFailure
+            }
+            code => code.unwrap_or(Code::Fail),
+        };
         if self.uses_group || code != Code::GroupAuthorizationFailed {
             lock(&self.errors).push((code, reason.to_owned()));
         }
@@ -373,4 +380,22 @@ pub(super) fn cluster(connect: &ConnectOptions) -> String {
 
 fn unreachable_finding(connect: &ConnectOptions, text: String) -> Finding {
     Finding::error("broker-unreachable", cluster(connect), text, UNREACHABLE_FIX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_connection_that_fails_during_the_handshake_is_no_refused_login() {
+        let context = ConnectionErrors { errors: Mutex::default(), uses_group: false };
+
+        for cause in ["Local: Timed out in queue", "Broker: Unsupported SASL mechanism"] {
+            let reason = format!("SASL SCRAM-SHA-512 mechanism handshake failed: {cause}");
+            context.error(rdkafka::error::KafkaError::Global(Code::Authentication), &reason);
+        }
+
+        let codes: Vec<Code> = lock(&context.errors).iter().map(|(code, _)| *code).collect();
+        assert_eq!(codes, [Code::BrokerTransportFailure, Code::Authentication]);
+    }
 }
