@@ -156,14 +156,16 @@ pub fn run_with_timeout(
         let _ = exited.send(());
     });
     let logged_bytes = || case_log.and_then(|path| fs::metadata(path).ok()).map_or(0, |file| file.len());
+    let mut seen_bytes = 0;
     let timed_out = loop {
-        let before = logged_bytes();
         if exit.recv_timeout(timeout).is_ok() {
             break false;
         }
-        if logged_bytes() == before {
+        let bytes = logged_bytes();
+        if bytes == seen_bytes {
             break true;
         }
+        seen_bytes = bytes;
     };
     if timed_out {
         // Without /proc, only the process itself can be found.
